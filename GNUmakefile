@@ -14,9 +14,9 @@ FAST_GO := GOGC=400 $(GO)
 BIN := bin/cube
 LDFLAGS := -s -w
 # Go starts packages in the given order, so the slowest come first.
-SLOWEST := ./internal/cubetest ./command ./api/rest
+SLOWEST := ./internal/test/cubetest ./command ./api/rest
 # The tests of the benchmark programs link and start Cube several more times, so they are part of test-all.
-PKGS ?= $(SLOWEST) $$($(GO) list ./... | grep -v ^cube/internal/bench)
+PKGS ?= $(SLOWEST) $$($(GO) list ./... | grep -v ^cube/internal/tools/bench)
 # Many tests wait for timers or processes, so run two packages on each core. 'make check' runs vet.
 TEST_TIMEOUT := 60m
 TEST := $(FAST_GO) test -vet=off -timeout $(TEST_TIMEOUT) -p $(shell expr 2 \* $$(nproc 2>/dev/null || echo 2))
@@ -30,7 +30,7 @@ help: ## show this help
 
 .PHONY: quickstart
 quickstart: build ## build Cube, start an agent, run an example task and stop again
-	@$(GO) run ./internal/quickstart $(BIN)
+	@$(GO) run ./internal/tools/quickstart $(BIN)
 
 .PHONY: test
 test: ## run the quick tests, which need no privileges and no other program, or some: PKGS=./fsm
@@ -44,12 +44,12 @@ test-all: tools ## also run the slow tests, and those with Docker and a browser;
 
 .PHONY: test-slow
 test-slow: ## run what 'make test' leaves out or shortens to save time
-	@found=$$(.ci/find-tests Test internal/tier 'tier[.](Slow|Search)[(]' && .ci/find-tests Test '"pgregory.net/rapid"'); \
+	@found=$$(.ci/find-tests Test internal/test/tier 'tier[.](Slow|Search)[(]' && .ci/find-tests Test '"pgregory.net/rapid"'); \
 		$(TEST) -count=1 -run "^($$(echo "$$found" | cut -d' ' -f2 | paste -sd'|'))\$$" $(SLOWEST) $$(echo "$$found" | cut -d' ' -f1)
 
 .PHONY: test-bench
 test-bench:
-	$(TEST) -count=1 ./internal/bench/...
+	$(TEST) -count=1 ./internal/tools/bench/...
 
 .PHONY: test-long
 test-long: ## search for faults; needs root, an idle machine, 15 GB of disk space and hours. Or some: PARTS="searches fuzz"
@@ -61,11 +61,11 @@ test-kernel: ## test the tunnel and the firewall rules on Debian's kernel, in an
 	.ci/kernel-machine
 
 # The tests of these packages compute in one goroutine. Under the race detector, they take minutes and can't find a race.
-SEQUENTIAL := fsm|jobspec|scheduler|internal/(lifecycle|floors|bench/micro|bench/packing)
+SEQUENTIAL := fsm|jobspec|scheduler|internal/(test/lifecycle|test/floors|tools/bench/micro|tools/bench/packing)
 
 .PHONY: test-race
 test-race: ## run the concurrent tests under the race detector; needs a C compiler
-	@# The reverse order starts internal/cubetest early. It takes as long as all the others together.
+	@# The reverse order starts internal/test/cubetest early. It takes as long as all the others together.
 	@# The timers of a synctest bubble share one context in the detector, which crashes if two threads fire them at once
 	@# (Go issue 78156). It finds races by missing synchronization, so one thread will do.
 	CGO_ENABLED=1 $(TEST) -count=1 -race -cpu 1 $$($(GO) list $(PKGS) | grep -vE '^cube/($(SEQUENTIAL)$(EXCEPT:%=|%))(/|$$)' | sort -r)
@@ -83,13 +83,13 @@ integration:
 	@.ci/has-rclone || echo "Left out: the S3 tests. They need rclone 1.65 or later: https://rclone.org/install/"
 	@$(HAS_COMPOSE) || echo "Left out: the comparison with Docker Compose. It needs Compose 2 or later."
 	$(GO) test -vet=off -tags integration$(shell .ci/has-rclone && echo ,rclone)$(shell $(HAS_COMPOSE) && echo ,compose) \
-		-count=1 -timeout 60m ./internal/e2e \
+		-count=1 -timeout 60m ./internal/test/e2e \
 		$(sort $(dir $(shell grep -rlE --include='*_test.go' --exclude-dir=bin '^//go:build (integration|rclone)' .)))
 
 BROWSER_TESTS ?= tests
 
 browser: build $(UI_PACKAGES)
-	$(GO) build -ldflags '$(LDFLAGS)' -o bin/ ./internal/nonetlink
+	$(GO) build -ldflags '$(LDFLAGS)' -o bin/ ./internal/test/nonetlink
 	cd website/ui && node --test --test-concurrency=2 --test-reporter=spec $(BROWSER_TESTS)/*.test.mjs
 
 .PHONY: build
@@ -102,10 +102,10 @@ generate: ## update the state machine's checksums and golden files, openapi.json
 	$(FAST_GO) generate ./...
 
 .PHONY: counts
-counts: ## update what work costs in internal/cost/counts.txt; the second half needs root, installs packages
-	$(GO) test -vet=off ./internal/cubetest -run '^TestCost$$' -rewrite
+counts: ## update what work costs in internal/test/cost/counts.txt; the second half needs root, installs packages
+	$(GO) test -vet=off ./internal/test/cubetest -run '^TestCost$$' -rewrite
 	@.ci/install
-	$(GO) test -vet=off -tags integration ./internal/e2e -run '^TestCost$$' -rewrite
+	$(GO) test -vet=off -tags integration ./internal/test/e2e -run '^TestCost$$' -rewrite
 
 .PHONY: cross
 cross: PLATFORMS ?= darwin/arm64 windows/amd64
@@ -116,7 +116,7 @@ cross: ## build the command line, without the agent, for macOS and Windows
 
 .PHONY: release
 release: ## build packages, archives and images into bin/release, twice: VERSION=1.2.0 PLATFORMS=linux/amd64
-	$(GO) run ./internal/release $(if $(VERSION),-version '$(VERSION)') $(if $(PLATFORMS),-platforms '$(PLATFORMS)')
+	$(GO) run ./internal/tools/release $(if $(VERSION),-version '$(VERSION)') $(if $(PLATFORMS),-platforms '$(PLATFORMS)')
 
 .PHONY: dev
 dev: build ## build and run a single agent (cube agent -dev)
@@ -135,12 +135,12 @@ $(UI_PACKAGES): website/ui/package-lock.json
 check: check-source check-ui check-vet check-static ## check formatting, structure and the web UI, and run vet and staticcheck
 
 check-source:
-	@status=0; $(TEST) ./internal/floors || status=1; unformatted=$$(gofmt -l $$(git ls-files '*.go')); \
+	@status=0; $(TEST) ./internal/test/floors || status=1; unformatted=$$(gofmt -l $$(git ls-files '*.go')); \
 		if [ -n "$$unformatted" ]; then echo "run gofmt -w on: $$unformatted"; exit 1; fi; exit $$status
 
 check-vet:
 	$(FAST_GO) vet -tags integration,rclone,compose,long ./...
-	for tags in integration integration,rclone,compose integration,long; do $(FAST_GO) vet -tags $$tags ./internal/e2e; done
+	for tags in integration integration,rclone,compose integration,long; do $(FAST_GO) vet -tags $$tags ./internal/test/e2e; done
 
 check-static:
 	GOGC=200 $(GO) run $(STATICCHECK) -tags integration,rclone,compose,long ./...
@@ -162,14 +162,14 @@ bench: build ## run the benchmarks of website/docs/internals/performance.md (an 
 	$(if $(filter edge,$(SCENARIOS)),./.ci/bench-tools)
 	$(if $(filter network,$(SCENARIOS)),command -v wg >/dev/null || .ci/install wg:wireguard-tools)
 	$(if $(filter network,$(SCENARIOS)),$(GO) build -o bin/wireguard-go golang.zx2c4.com/wireguard)
-	$(GO) build -o bin/bench ./internal/bench
+	$(GO) build -o bin/bench ./internal/tools/bench
 	@trap 'exit 130' INT; failed=; \
 		for scenario in $(SCENARIOS); do bin/bench $$scenario -cube $(BIN) || failed="$$failed $$scenario"; echo; done; \
 		[ -z "$$failed" ] || { echo "Failed scenarios:$$failed" >&2; exit 1; }
 
 .PHONY: ratios
 ratios: build ## run small benchmarks, which fail if a ratio exceeds its limit; needs root and Docker
-	$(GO) run ./internal/bench ci -cube $(BIN)
+	$(GO) run ./internal/tools/bench ci -cube $(BIN)
 
 .PHONY: size
 size: build ## report the size of the binary, and fail if the web UI's files exceed 1.5 MB

@@ -11,10 +11,10 @@ import (
 	"cube/agent/config"
 	"cube/agent/gossip"
 	"cube/api"
-	"cube/internal/lib/address"
 	"cube/internal/lib/background"
-	"cube/internal/lib/identity"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/address"
+	"cube/internal/protocol/identity"
 )
 
 const (

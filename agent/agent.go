@@ -24,12 +24,12 @@ import (
 	"cube/client/tunnel"
 	"cube/client/volume"
 	"cube/fsm"
-	"cube/internal/lib/address"
-	"cube/internal/lib/generation"
-	"cube/internal/lib/identity"
-	"cube/internal/lib/seal"
 	"cube/internal/lib/signal"
 	"cube/internal/lib/version"
+	"cube/internal/protocol/address"
+	"cube/internal/protocol/generation"
+	"cube/internal/protocol/identity"
+	"cube/internal/protocol/seal"
 )
 
 // Agent is a Cube agent: a server, a client or both in one process.

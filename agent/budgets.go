@@ -9,9 +9,9 @@ import (
 	"golang.org/x/time/rate"
 
 	"cube/agent/gossip"
-	"cube/internal/lib/address"
 	"cube/internal/lib/budget"
 	"cube/internal/lib/sysmem"
+	"cube/internal/protocol/address"
 )
 
 // The parts of the machine's memory that connections may hold. Garbage can triple them; see tuneGC in package command.

@@ -15,9 +15,9 @@ import (
 	"cube/client/edge"
 	"cube/client/tunnel"
 	"cube/client/volume"
-	"cube/internal/lib/address"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/version"
+	"cube/internal/protocol/address"
+	"cube/internal/protocol/rpc"
 )
 
 func (a *Agent) newClient() error {

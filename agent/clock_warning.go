@@ -3,7 +3,7 @@ package agent
 import (
 	"time"
 
-	"cube/internal/lib/identity"
+	"cube/internal/protocol/identity"
 )
 
 // checkClock warns once if the agent's certificate seems to have been issued in the future. This happens when a machine

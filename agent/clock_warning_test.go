@@ -9,9 +9,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/api"
-	"cube/internal/lib/identity"
-	"cube/internal/lib/model"
-	"cube/internal/lib/seal"
+	"cube/internal/model"
+	"cube/internal/protocol/identity"
+	"cube/internal/protocol/seal"
 )
 
 func TestClockWarning(t *testing.T) {

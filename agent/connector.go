@@ -12,10 +12,10 @@ import (
 	"cube/agent/server/core/dispatcher"
 	"cube/api"
 	"cube/client"
-	"cube/internal/lib/identity"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
-	"cube/internal/lib/session"
+	"cube/internal/model"
+	"cube/internal/protocol/identity"
+	"cube/internal/protocol/rpc"
+	"cube/internal/protocol/session"
 )
 
 // clientConn is a client's session with a server.

@@ -20,9 +20,9 @@ import (
 	"cube/client/edge"
 	"cube/client/state"
 	"cube/client/tunnel"
-	"cube/internal/lib/generation"
-	"cube/internal/lib/identity"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/generation"
+	"cube/internal/protocol/identity"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"cube/agent/config"
 	"cube/api"
 	"cube/internal/lib/fstab"
-	"cube/internal/lib/identity"
+	"cube/internal/protocol/identity"
 )
 
 const (

@@ -12,9 +12,9 @@ import (
 	"cube/agent/config"
 	"cube/api"
 	"cube/client"
-	"cube/internal/lib/generation"
-	"cube/internal/lib/identity"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/generation"
+	"cube/internal/protocol/identity"
 )
 
 // ErrCopy is returned by Run if the servers know a newer machine with this one's identity. The caller should run a new

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cube/internal/lib/diskspace"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 func TestMeasureHost(t *testing.T) {

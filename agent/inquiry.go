@@ -13,11 +13,11 @@ import (
 	"cube/agent/config"
 	"cube/agent/gossip"
 	"cube/api"
-	"cube/internal/lib/address"
 	"cube/internal/lib/budget"
-	"cube/internal/lib/generation"
-	"cube/internal/lib/identity"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/address"
+	"cube/internal/protocol/generation"
+	"cube/internal/protocol/identity"
 )
 
 // inquiryDialTimeout is what an address that leads nowhere adds to a move. It allows for two lost packets.

@@ -20,11 +20,11 @@ import (
 	"cube/api"
 	"cube/api/rest"
 	"cube/api/wording"
-	"cube/internal/lib/address"
 	"cube/internal/lib/backoff"
-	"cube/internal/lib/identity"
-	"cube/internal/lib/seal"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/address"
+	"cube/internal/protocol/identity"
+	"cube/internal/protocol/seal"
 )
 
 const (

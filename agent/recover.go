@@ -14,7 +14,7 @@ import (
 	"cube/agent/server/storage/volumebackup"
 	"cube/api"
 	"cube/api/rest"
-	"cube/internal/lib/seal"
+	"cube/internal/protocol/seal"
 )
 
 // Recover reconfigures the server whose state is in dataDir as the cluster's only voter and returns a message for the

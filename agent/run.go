@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
+	"cube/internal/model"
 )
 
 const (

@@ -1,5 +1,5 @@
 // Package api defines what users send and receive, with its defaults and validation. The types that only Cube's own
-// parts exchange are in internal/lib/model.
+// parts exchange are in internal/model.
 //
 // It never performs I/O, reads the clock or generates random numbers. The same job structs are parsed from task files,
 // stored in the Raft log and in snapshots, sent over HTTP and used by the scheduler, so no conversions are needed.

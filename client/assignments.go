@@ -8,7 +8,7 @@ import (
 	"cube/api"
 	"cube/client/runner"
 	"cube/client/state"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 // poll keeps polling for new assignments until the session ends.

@@ -24,7 +24,7 @@ import (
 	"cube/client/runner"
 	"cube/client/state"
 	"cube/internal/lib/diskspace"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 // Client runs instances on a node. It implements rpc.Worker. Create it with New, then call Run once.

@@ -14,9 +14,9 @@ import (
 	"cube/client/pause"
 	"cube/client/volume"
 	"cube/internal/lib/diskspace"
-	"cube/internal/lib/model"
 	"cube/internal/lib/restic"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 // Config configures a Client. The client accesses the outside world only through these functions and interfaces, so

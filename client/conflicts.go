@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // FindConflicts implements rpc.Worker.

@@ -6,7 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // stopOnClientAfter sets stop_on_client_after.

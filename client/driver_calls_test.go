@@ -8,7 +8,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/client/driver"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 func TestFailedStartIsRetried(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 
 	"cube/api"
 	"cube/client/state"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 func withoutRestarts(j *api.Job) {

@@ -6,7 +6,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // engineFactsTimeout is the timeout for calls to the container engine and to registries. The server's timeout is twice

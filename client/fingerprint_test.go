@@ -11,7 +11,7 @@ import (
 
 	"cube/api"
 	"cube/client/volume"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // The node reports changes to its devices. An instance starts as soon as its devices are available.

@@ -7,8 +7,8 @@ import (
 
 	"cube/api"
 	"cube/internal/lib/backoff"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/rpc"
 )
 
 const (

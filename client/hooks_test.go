@@ -12,7 +12,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/client/driver"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // part adds a hook with the given script to the task.

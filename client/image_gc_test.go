@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"cube/client/driver"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 // oneImage is a driver with one unused image.

@@ -6,8 +6,8 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/rpc"
 )
 
 // imageSource lets a driver download an allocation's images from whichever server the node is connected to. It

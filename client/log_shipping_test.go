@@ -16,7 +16,7 @@ import (
 	"cube/api"
 	"cube/client/logship"
 	"cube/client/runner"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // logServer accepts requests for Loki's push API. Create it outside the test's bubble.

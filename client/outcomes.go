@@ -3,9 +3,9 @@ package client
 import (
 	"context"
 
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 // Outcomes tells what the visitors of the node's edge get. See outcome.Recorder.

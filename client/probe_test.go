@@ -13,8 +13,8 @@ import (
 	"cube/client/check"
 	"cube/client/probe"
 	"cube/client/state"
-	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
+	"cube/internal/model"
 )
 
 // probeResults is a fake prober. It maps each address to the failure that a probe returns.

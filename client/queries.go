@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 var errNotConnected = errors.New("not connected to a server")

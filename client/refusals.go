@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/rpc"
 )
 
 // reportRefusals relays the results of Config.AwaitRefusals to the server until ctx is done. It doesn't repeat a report

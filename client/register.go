@@ -7,7 +7,7 @@ import (
 	"cube/api"
 	"cube/client/runner"
 	"cube/client/state"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 func (s *session) registerWithRetry(ctx context.Context) error {

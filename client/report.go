@@ -6,8 +6,8 @@ import (
 
 	"cube/api"
 	"cube/client/runner"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/rpc"
 )
 
 // report sends status updates as they occur. Between updates, it reports the node's load. The server sets the minimum

@@ -6,7 +6,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 func TestIdleNodeReportsLoad(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"cube/client/check"
 	"cube/client/driver"
 	"cube/client/memfile"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 func TestCheckOutputIsRedacted(t *testing.T) {

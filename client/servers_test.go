@@ -12,8 +12,8 @@ import (
 
 	"cube/api"
 	"cube/client/state"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 // servers is an in-memory cluster for the client's tests. It stores allocations, answers polls and inventories, and

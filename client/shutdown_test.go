@@ -6,7 +6,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 const stoppedForReboot = "stopped for a reboot or shutdown of the node"

@@ -10,7 +10,7 @@ import (
 	"cube/api/reason"
 	"cube/client/driver"
 	"cube/client/launch"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // prepareStart creates and populates the allocation directory and returns the driver configuration. Non-retryable

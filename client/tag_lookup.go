@@ -6,7 +6,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // LookUpTag implements rpc.Worker. It applies the rules for a pull, so that a plan reaches no further than a job.

@@ -8,9 +8,9 @@ import (
 
 	"cube/api"
 	"cube/internal/lib/backoff"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 // Tunnel is the node's end of the tunnel; see package client/tunnel. Its methods must be safe for concurrent use.

@@ -7,8 +7,8 @@ import (
 	"net/http"
 
 	"cube/api"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 // Ping implements rpc.Worker. A reply proves that the client is alive.

@@ -17,7 +17,7 @@ import (
 	"cube/api/wording"
 	"cube/client/driver"
 	"cube/client/driver/fake"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

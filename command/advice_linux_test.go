@@ -9,7 +9,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/internal/tier"
+	"cube/internal/test/tier"
 )
 
 func TestBatchJobGivesUp(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"errors"
 
 	"cube/agent/config"
-	"cube/internal/lib/identity"
+	"cube/internal/protocol/identity"
 )
 
 // config merges the configuration files with the command-line flags.

@@ -14,8 +14,8 @@ import (
 
 	"cube/api"
 	"cube/client"
-	"cube/internal/cubetest"
-	"cube/internal/memnet"
+	"cube/internal/test/cubetest"
+	"cube/internal/test/memnet"
 )
 
 // user runs commands against a whole cluster on virtual time, and follows the advice that they print.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/tier"
+	"cube/internal/test/tier"
 )
 
 func printedDiff(before, after api.Task) string {

@@ -14,7 +14,7 @@ import (
 	"cube/api"
 	"cube/api/rest"
 	"cube/internal/lib/httpio"
-	"cube/internal/lib/identity"
+	"cube/internal/protocol/identity"
 )
 
 // exchangeTimeout covers a slow runner, an election and a slow provider.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"cube/internal/lib/identity"
+	"cube/internal/protocol/identity"
 )
 
 func TestProjectGetsNoCopyOfTheToken(t *testing.T) {

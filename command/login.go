@@ -11,7 +11,7 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
-	"cube/internal/lib/identity"
+	"cube/internal/protocol/identity"
 )
 
 const maxSecretInput = 4 << 10 // maximum size of an invitation, in bytes

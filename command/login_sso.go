@@ -19,7 +19,7 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
-	"cube/internal/lib/identity"
+	"cube/internal/protocol/identity"
 )
 
 const (

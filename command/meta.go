@@ -13,7 +13,7 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
-	"cube/internal/lib/seal"
+	"cube/internal/protocol/seal"
 )
 
 // Meta holds the external dependencies of all commands, so that tests can replace them.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/cubetest"
-	"cube/internal/memnet"
+	"cube/internal/test/cubetest"
+	"cube/internal/test/memnet"
 )
 
 func TestChooseMachine(t *testing.T) {

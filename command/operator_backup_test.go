@@ -14,7 +14,7 @@ import (
 	"testing/iotest"
 
 	"cube/api"
-	"cube/internal/cubetest"
+	"cube/internal/test/cubetest"
 )
 
 func TestBackupSaveAndRestore(t *testing.T) {

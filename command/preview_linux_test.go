@@ -12,9 +12,9 @@ import (
 
 	"cube/api"
 	"cube/client/launch"
-	"cube/internal/cubetest"
-	"cube/internal/memnet"
-	"cube/internal/tier"
+	"cube/internal/test/cubetest"
+	"cube/internal/test/memnet"
+	"cube/internal/test/tier"
 )
 
 const previewedShop = `

@@ -9,9 +9,9 @@ import (
 
 	"cube/api"
 	"cube/client"
-	"cube/internal/cubetest"
-	"cube/internal/lib/model"
-	"cube/internal/memnet"
+	"cube/internal/model"
+	"cube/internal/test/cubetest"
+	"cube/internal/test/memnet"
 )
 
 func databaseWith(allow string) string {

@@ -10,7 +10,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/internal/tier"
+	"cube/internal/test/tier"
 )
 
 const neverRestarts = `restart { condition = "never" }`

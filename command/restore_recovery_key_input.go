@@ -4,7 +4,7 @@ import (
 	"errors"
 	"flag"
 
-	"cube/internal/lib/seal"
+	"cube/internal/protocol/seal"
 )
 
 // recoveryKeyFlag is the -recovery-key flag.

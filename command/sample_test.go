@@ -12,7 +12,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // sample holds literal responses for the commands that only print. It serves tests that need fixed IDs and times,

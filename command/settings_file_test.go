@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"cube/api"
-	"cube/internal/docstest"
+	"cube/internal/test/docstest"
 )
 
 // completeSettings takes a line break for each "; ".

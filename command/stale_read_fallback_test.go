@@ -8,8 +8,8 @@ import (
 	"github.com/posener/complete"
 
 	"cube/api"
-	"cube/internal/cubetest"
-	"cube/internal/memnet"
+	"cube/internal/test/cubetest"
+	"cube/internal/test/memnet"
 )
 
 func TestCommandsWithoutLeader(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/cubetest"
-	"cube/internal/memnet"
+	"cube/internal/test/cubetest"
+	"cube/internal/test/memnet"
 )
 
 func TestStatusDuringAPartition(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/charmbracelet/x/ansi"
 
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 func TestGoldenOutput(t *testing.T) {

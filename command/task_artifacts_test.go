@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"cube/internal/tier"
+	"cube/internal/test/tier"
 )
 
 const artifactTask = `task "web" {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"cube/internal/lib/seed"
-	"cube/internal/tier"
+	"cube/internal/test/tier"
 )
 
 const seededTask = `task "web" {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"cube/internal/lib/identity"
+	"cube/internal/protocol/identity"
 )
 
 // rejectTokenArguments prints an error and returns true if the command line contains a token.

@@ -10,7 +10,7 @@ import (
 	"testing/iotest"
 
 	"cube/api"
-	"cube/internal/lib/seal"
+	"cube/internal/protocol/seal"
 )
 
 type truncatedBackup struct{ fixedVolumes }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/tier"
+	"cube/internal/test/tier"
 )
 
 // TestWaitsEndInEveryDeploymentState runs the commands that wait while a deployment stands still.

@@ -5,8 +5,8 @@ import (
 
 	"cube/api"
 	"cube/fsm/rowtree"
-	"cube/internal/lib/model"
-	"cube/internal/lib/wire"
+	"cube/internal/model"
+	"cube/internal/protocol/wire"
 )
 
 // allocation is a row in the allocation table, the largest table in the state. It contains no pointers so that the

@@ -10,7 +10,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/fsm/rowtree"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 func (t *tables) row(a *allocation) model.AllocationRow {

@@ -9,7 +9,7 @@ import (
 	"cube/api"
 	"cube/api/brief"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // RevertsOnFailure reports whether the job has an active deployment whose failure would lead to a revert.

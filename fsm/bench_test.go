@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // Size of the benchmarks: number of nodes, number of allocations, and placements per log entry.

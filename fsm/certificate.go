@@ -8,7 +8,7 @@ import (
 	"cube/api"
 	"cube/api/brief"
 	"cube/fsm/rowtree"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // KeyPair is a certificate chain with its private key. The state machine only ever sees the key as ciphertext.

@@ -5,7 +5,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // checkPlacement checks a placement against the current state, which includes the plan's earlier placements. It returns

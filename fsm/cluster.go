@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // InitCluster sets the cluster ID and keys. It is the first log entry in a new cluster and can only be applied once.

@@ -2,7 +2,7 @@ package fsm
 
 import (
 	"cube/api"
-	"cube/internal/lib/wire"
+	"cube/internal/protocol/wire"
 )
 
 type writer struct{ wire.Writer }

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 func TestFirstPlanWins(t *testing.T) {

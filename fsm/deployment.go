@@ -7,7 +7,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/fsm/deployment"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // beginDeployment starts a deployment for a new version of a service job and cancels the previous deployment. The

@@ -10,7 +10,7 @@ import (
 	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm/deployment"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // deploy submits a new version of the "web" job with the given image.

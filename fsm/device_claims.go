@@ -7,8 +7,8 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/fsm/rowtree"
-	"cube/internal/lib/model"
-	"cube/internal/lib/wire"
+	"cube/internal/model"
+	"cube/internal/protocol/wire"
 )
 
 // claim records an allocation's share of a single device. The index field is the claim's position in the placement. The

@@ -8,7 +8,7 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // deviceNode returns a node with one device group per argument, in the format type:model:id,id.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // DrainNode starts, updates or cancels a drain. If neither Begin nor Cancel is set, it advances the current drain if

@@ -5,7 +5,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // SetEdgeRecords replaces a node's records for one DNS name. It does nothing if the node has been removed.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 func publishAndRemoveEdge(c *cluster) {

@@ -2,7 +2,7 @@ package fsm
 
 import (
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // SetEligibility controls whether the scheduler can place new instances on a node. Reason is a user-supplied message.

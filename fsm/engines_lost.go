@@ -6,7 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // EnginesLost ends the grace period of nodes whose container engine is down. Until the engine is back, the instances

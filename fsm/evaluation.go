@@ -7,7 +7,7 @@ import (
 
 	"cube/api"
 	"cube/fsm/rowtree"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // evaluationRow is a row of the evaluation table. Stored evaluations are immutable: to change one, store a new copy.

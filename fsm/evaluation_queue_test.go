@@ -10,7 +10,7 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 func TestNoMissedWakeUps(t *testing.T) {

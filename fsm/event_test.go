@@ -12,7 +12,7 @@ import (
 	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm/timeline"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // recorder is an Observer that stores all events.

@@ -13,7 +13,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/fsm/balance"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 //go:generate go test -vet=off -run ^Test(GoldenHistory|VersionSum)${DOLLAR} -rewrite

@@ -6,7 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // losing applies a command that the guard must refuse for these kinds of loss, and then accepts them.

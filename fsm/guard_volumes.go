@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // This part of the guard protects the data in volumes.

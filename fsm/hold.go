@@ -5,7 +5,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // hold keeps a restored state from acting on what may no longer be true. RaiseEpoch begins it, and Resume ends it.

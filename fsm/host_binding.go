@@ -7,7 +7,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/fsm/rowtree"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // A host path is the machine's own directory, so it has no copies, moves or backups. All that the state knows is

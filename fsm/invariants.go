@@ -10,7 +10,7 @@ import (
 	"cube/fsm/launch"
 	"cube/fsm/rowtree"
 	"cube/fsm/timeline"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // nodeIndex checks that the index has the entries of all nodes, and no others.

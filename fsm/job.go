@@ -6,7 +6,7 @@ import (
 	"cube/api"
 	"cube/fsm/launch"
 	"cube/fsm/rowtree"
-	"cube/internal/lib/wire"
+	"cube/internal/protocol/wire"
 )
 
 // job is a row in the job table and holds the job's retained versions. Stored rows are immutable: to change a row,

@@ -2,7 +2,7 @@ package fsm
 
 import (
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // counters caches per-job totals so that readers do not have to scan allocations. The totals are stored separately from

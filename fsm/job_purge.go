@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // finished reports whether a job has no live allocations and nothing left to schedule.

@@ -5,7 +5,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // Summary returns the named job's summary, as shown in the job list. The Name field is empty if the job does not exist.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // cluster applies commands to a Machine as a leader would: it encodes and decodes each command and advances the index

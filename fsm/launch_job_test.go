@@ -8,7 +8,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm/launch"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 func periodicJob(name string, change ...func(*api.Periodic)) *api.Job {

@@ -8,7 +8,7 @@ import (
 	"hash/crc32"
 
 	"cube/api"
-	"cube/internal/lib/wire"
+	"cube/internal/protocol/wire"
 )
 
 // entryFormat is the newest format of log entries. Decode reads this format and all older ones.

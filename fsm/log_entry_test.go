@@ -12,8 +12,8 @@ import (
 	"cube/fsm/balance"
 	"cube/fsm/deployment"
 	"cube/fsm/launch"
-	"cube/internal/lib/model"
-	"cube/internal/lib/wire"
+	"cube/internal/model"
+	"cube/internal/protocol/wire"
 )
 
 // everyCommand returns a command of each kind. Commands with a compact format have all their fields set.

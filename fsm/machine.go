@@ -17,7 +17,7 @@ import (
 
 	"cube/api"
 	"cube/fsm/rowtree"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // Machine is the replicated state. Its methods are safe for concurrent use, except that Apply and Restore must be

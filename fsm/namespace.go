@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // Namespaces returns the sorted names of the default namespace and of all namespaces that have a job or a quota, or

@@ -8,7 +8,7 @@ import (
 
 	"cube/api"
 	"cube/fsm/rowtree"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // nodeRow is a row in the node table, holding a node and its counters.

@@ -3,7 +3,7 @@ package fsm
 import (
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // NodesDown marks nodes as down. Their allocations are lost, unless their tasks tolerate a disconnect.

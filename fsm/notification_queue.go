@@ -6,7 +6,7 @@ import (
 
 	"cube/api"
 	"cube/fsm/timeline"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // MaxNotifications bounds the queue. If a receiver falls further behind, it loses notifications; see evict.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 func queuedEvents(s *Snapshot, after uint64) (events []string) {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // OneOffs returns the state of a job's release steps and consoles, newest first.

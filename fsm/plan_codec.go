@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"cube/api"
-	"cube/internal/lib/model"
-	"cube/internal/lib/wire"
+	"cube/internal/model"
+	"cube/internal/protocol/wire"
 )
 
 // dictionary assigns indexes to values in order of first use, so that a log entry stores each distinct value only once.

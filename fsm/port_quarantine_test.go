@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 func TestPortInUseIsQuarantined(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // RecordProblems changes what the cluster remembers about problems. It queues the messages about those changes in the

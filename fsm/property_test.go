@@ -13,7 +13,7 @@ import (
 	"cube/fsm/balance"
 	"cube/fsm/deployment"
 	"cube/fsm/launch"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // TestRandomHistories applies random commands and checks all invariants after each one. It then replays the log on two

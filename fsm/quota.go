@@ -3,7 +3,7 @@ package fsm
 import (
 	"cube/api"
 	"cube/fsm/rowtree"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // quotaRow holds a namespace's limits and a running total of its usage. Namespaces without limits have no row.

@@ -6,7 +6,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/fsm/balance"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // Rebalance starts or cancels a rebalance. If neither Begin nor Cancel is set, it advances the active rebalance based

@@ -7,7 +7,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm/balance"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // moves returns a move to the given node for each of the given instances.

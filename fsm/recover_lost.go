@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // recoverLost takes back the lost instances that a returning node still runs, unless something has taken their place.

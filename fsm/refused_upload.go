@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 
 	"cube/api"
 	"cube/fsm/launch"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // RegisterJobs registers validated jobs atomically. Resubmitting an unchanged job is a no-op unless the job is stopped

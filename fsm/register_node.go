@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // RegisterNode adds or updates a node. Ready means that the node has no leftover instances to clean up. SeenIndex is

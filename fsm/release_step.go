@@ -6,7 +6,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/fsm/deployment"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // startRelease launches a task's release step and records it in d, which the caller must store. It returns false if the

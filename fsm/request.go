@@ -6,7 +6,7 @@ import (
 
 	"cube/api"
 	"cube/fsm/rowtree"
-	"cube/internal/lib/wire"
+	"cube/internal/protocol/wire"
 )
 
 // request records an API request that has been applied, so that retries can be deduplicated.

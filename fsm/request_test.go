@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"cube/api"
-	"cube/internal/tier"
+	"cube/internal/test/tier"
 )
 
 func TestRepeatedRequestIsAppliedOnce(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"cube/api"
 	"cube/api/brief"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // RestartJob replaces a job's instances by deploying a new version with identical content.

@@ -7,7 +7,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // RevertPlan says which jobs a revert takes back, and to what. RevertJob and auto_revert both begin with it.

@@ -8,7 +8,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm/deployment"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // runFile submits jobs with one image together. The job web has auto_revert, and the job once is a batch job.

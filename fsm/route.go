@@ -8,7 +8,7 @@ import (
 
 	"cube/api"
 	"cube/fsm/rowtree"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // routeRow holds the routes and exposed ports of a job's current version. Jobs without any have no row.

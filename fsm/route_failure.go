@@ -6,7 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // SetRouteFailures replaces the list of a job's failing routes. It ignores routes that aren't meant to serve, because

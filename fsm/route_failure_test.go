@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 func TestOnlyAuthorizedEdgesAreAsked(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // ScaleJob changes a task's instance count. Task may be empty if the job has only one task. Scaling does not create a

@@ -7,7 +7,7 @@ import (
 
 	"cube/api"
 	"cube/fsm/rowtree"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // AllSlots is the ServiceTarget.Slot value that selects all of a task's instances.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"cube/api"
-	"cube/internal/tier"
+	"cube/internal/test/tier"
 )
 
 // withPort returns a job with a single task, named db.

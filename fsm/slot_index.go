@@ -5,7 +5,7 @@ import (
 
 	"cube/api"
 	"cube/fsm/rowtree"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // slotKey orders allocations by slot, oldest first. Jobs and tasks are sorted by handle, and handles differ between

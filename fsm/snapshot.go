@@ -2,7 +2,7 @@ package fsm
 
 import (
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // Snapshot is a point-in-time view of the state. It is immutable and safe for concurrent use. Returned values are

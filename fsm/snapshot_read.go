@@ -12,7 +12,7 @@ import (
 	"slices"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // snapshotReader reads a snapshot and computes its digest.

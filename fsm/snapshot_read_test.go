@@ -12,8 +12,8 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
-	"cube/internal/tier"
+	"cube/internal/model"
+	"cube/internal/test/tier"
 )
 
 func TestPersistAndRestore(t *testing.T) {

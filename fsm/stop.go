@@ -3,7 +3,7 @@ package fsm
 import (
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // desiredState specifies whether an allocation should run, and how it should stop.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // Stopping a job can't be refused, so the routes beyond this size are left out instead. Jobs with a restricted

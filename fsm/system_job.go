@@ -3,7 +3,7 @@ package fsm
 import (
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // updateSystemJobs maintains the set of jobs to evaluate when a node becomes available. Stopped jobs are excluded. So

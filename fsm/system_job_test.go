@@ -7,7 +7,7 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // causes returns the causes of a job's evaluations, newest first.

@@ -5,7 +5,7 @@ import (
 	"cube/fsm/deployment"
 	"cube/fsm/rowtree"
 	"cube/fsm/timeline"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // tables holds the replicated data and its indexes. Copying takes constant time because tree nodes are shared and

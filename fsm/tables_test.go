@@ -12,7 +12,7 @@ import (
 
 	"cube/api"
 	"cube/fsm/launch"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // These tests find the tables by reflection, so they cover a new table or index without being told about it.

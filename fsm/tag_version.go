@@ -5,7 +5,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // TagVersion adds or removes a tag on a job version. Version has the same format as RevertJob.To.

@@ -1,6 +1,6 @@
 package fsm
 
-import "cube/internal/lib/model"
+import "cube/internal/model"
 
 // Timeline returns the given job's timeline, oldest row first. The caller must not modify the rows.
 func (s *Snapshot) Timeline(job string) []*model.TimelineEntry { return s.timeline.Of(job) }

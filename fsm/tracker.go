@@ -5,7 +5,7 @@ import (
 
 	"cube/api"
 	"cube/fsm/rowtree"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // tracker records how many times an instance was rescheduled before this allocation was placed. Most allocations have

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // retryStory returns a cluster with rescheduled instances and a waiting evaluation.

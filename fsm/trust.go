@@ -5,7 +5,7 @@ import (
 
 	"cube/api"
 	"cube/fsm/rowtree"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // trustTables records which machines belong to the cluster. Stored rows are immutable.

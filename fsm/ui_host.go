@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // checkUnrouted refuses a host for the web UI that a job has.

@@ -3,8 +3,8 @@ package fsm
 import (
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
-	"cube/internal/lib/wire"
+	"cube/internal/model"
+	"cube/internal/protocol/wire"
 )
 
 // UpdateStatuses records allocation statuses reported by clients. A single log entry batches reports from many nodes.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // judged returns a command that the guard has passed, but that is not in the log yet.

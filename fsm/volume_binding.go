@@ -8,7 +8,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/fsm/volume"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // slotBinding is the stored part of an api.VolumeBinding. The volume knows where it is.

@@ -7,7 +7,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/fsm/volume"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // keptVolumeMoves is the number of volume moves to retain. Beyond this limit, the oldest finished move is deleted.

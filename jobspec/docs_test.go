@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"cube/api"
-	"cube/internal/docstest"
+	"cube/internal/test/docstest"
 )
 
 const reference = "../website/docs/reference/task-file.md"

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"cube/internal/tier"
+	"cube/internal/test/tier"
 )
 
 const functionInputs = `

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/tier"
+	"cube/internal/test/tier"
 )
 
 // times returns n lines, passing the line number to the format string.

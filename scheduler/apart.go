@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // soleNode returns the node that has all of a service's instances that are going to stay, or -1 if there are none or

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 	"cube/scheduler"
 	"cube/scheduler/schedtest"
 )

@@ -2,7 +2,7 @@ package scheduler
 
 import (
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // counts holds per-node instance counts for a task and its job.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // Diagnose reports whether each node could currently run another instance of the given task. Each node's result

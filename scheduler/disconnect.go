@@ -6,7 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // disconnected reports whether the instance should be treated as disconnected. An instance stays marked as disconnected

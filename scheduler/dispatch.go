@@ -6,7 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // Offers returns the nodes that pass all filters of a job's tasks except for their size, in the order of their IDs.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // turnSize is the fraction of the cluster by which a namespace may overtake the next one before its turn ends. Each

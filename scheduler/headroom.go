@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // Headroom checks whether instances are guaranteed to fit, without running the scheduler. It is valid only for the

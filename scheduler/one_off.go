@@ -6,7 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // oneOff reconciles a one-off job. It gets a single allocation, which is not replaced however it ends.

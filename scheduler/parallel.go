@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // queueRecheck only keeps the evaluation open. The end of an instance wakes it.

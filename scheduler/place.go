@@ -6,7 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // place fills vacant slots in ascending order and marks them slotStarting. It returns an explanation if any instances

@@ -5,7 +5,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // quotaOf returns a namespace's quota. The usage accounts for the jobs already processed in this batch.

@@ -3,7 +3,7 @@ package scheduler
 import (
 	"slices"
 
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // ranking is a heap of the nodes that can run an instance of a task, with the best node at the top. A placement only

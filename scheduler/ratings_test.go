@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 	"cube/scheduler/schedtest"
 )
 

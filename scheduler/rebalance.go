@@ -3,7 +3,7 @@ package scheduler
 import (
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // rebalance advances the task's moves in the current rebalance. It places replacements on the target nodes and reports

@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // rows returns the job's allocations with the planned moves applied.

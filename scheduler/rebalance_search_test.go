@@ -9,7 +9,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 	"cube/scheduler"
 	"cube/scheduler/schedtest"
 )

@@ -5,7 +5,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // Updates, drains and rebalances share this replacement logic. With start-first, the new instance (the successor)

@@ -6,7 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // retry describes when and where to replace a failed or lost instance.

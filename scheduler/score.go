@@ -5,7 +5,7 @@ import (
 	"math"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // These constants weight placement preferences relative to the algorithm's base score, which is at most 1:

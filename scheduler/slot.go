@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // slotState is the state of a slot relative to the job's current version. The vacant states are listed first.

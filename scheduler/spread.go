@@ -2,7 +2,7 @@ package scheduler
 
 import (
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // spreadTable describes how a task's instances are spread over the values of one attribute.

@@ -7,7 +7,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // stopMargin is the time allowed for a client to receive a stop request and report the result.

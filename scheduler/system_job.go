@@ -6,7 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // For jobs that run on every node, each slot is tied to a single node. A new node gets the lowest available slot

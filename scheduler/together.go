@@ -6,7 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // wholeJob chooses the one node of a job that runs together. The choice isn't stored: it follows from where the job's

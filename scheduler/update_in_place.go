@@ -2,7 +2,7 @@ package scheduler
 
 import (
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // updateInPlace updates instances from older job versions to the current version without restarting them. An instance

@@ -7,7 +7,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // foreignVolume is a volume that holds another job's data. The task must not write to it, even while it is idle:

@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cube/internal/docstest"
+	"cube/internal/test/docstest"
 )
 
 // TestEveryLinkWorks starts at /docs and follows every link, including those to anchors, style sheets and scripts.

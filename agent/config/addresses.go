@@ -9,7 +9,7 @@ import (
 	"strconv"
 
 	"cube/api"
-	"cube/internal/lib/address"
+	"cube/internal/protocol/address"
 )
 
 // Default ports.

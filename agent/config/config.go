@@ -14,8 +14,8 @@ import (
 	"cube/client/logship"
 	"cube/client/logstore"
 	"cube/client/volume"
-	"cube/internal/lib/identity"
-	"cube/internal/lib/model"
+	"cube/internal/model"
+	"cube/internal/protocol/identity"
 )
 
 // Config holds the agent configuration. Call Complete to fill in defaults for unset fields.

@@ -10,7 +10,7 @@ import (
 
 	"cube/api"
 	"cube/client/device"
-	"cube/internal/docstest"
+	"cube/internal/test/docstest"
 )
 
 // card is a fake network with a single address.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/address"
+	"cube/internal/protocol/address"
 )
 
 // joinLookupTimeout limits how long a name server can delay the agent's start.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"cube/internal/lib/address"
+	"cube/internal/protocol/address"
 )
 
 func TestChooseAddress(t *testing.T) {

@@ -10,9 +10,9 @@ import (
 	"os"
 	"path/filepath"
 
-	"cube/internal/lib/identity"
-	"cube/internal/lib/local"
-	"cube/internal/lib/seal"
+	"cube/internal/protocol/identity"
+	"cube/internal/protocol/local"
+	"cube/internal/protocol/seal"
 )
 
 // Servers that bootstrap a cluster with -bootstrap-expect have no existing cluster to accept them. They recognize each

@@ -13,7 +13,7 @@ import (
 	"cube/api"
 	"cube/client/device"
 	"cube/client/volume"
-	"cube/internal/lib/identity"
+	"cube/internal/protocol/identity"
 )
 
 // LoadConfig merges the configuration at path into c. If path is a directory, its *.hcl files are loaded in

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"cube/internal/lib/local"
+	"cube/internal/protocol/local"
 )
 
 // Network abstracts the agent's network access so that tests can use an in-memory network.

@@ -4,7 +4,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // delegate receives callbacks from memberlist. Most are invoked with a memberlist lock held, so they must not block or

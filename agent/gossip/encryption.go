@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"cube/internal/lib/budget"
-	"cube/internal/lib/seal"
+	"cube/internal/protocol/seal"
 )
 
 // Gossip is encrypted in the transport rather than with memberlist's keyring, for two reasons. First, the filters need

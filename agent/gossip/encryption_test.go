@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/seal"
-	"cube/internal/memnet"
+	"cube/internal/protocol/seal"
+	"cube/internal/test/memnet"
 )
 
 func TestAttackWithoutKey(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"cube/api"
-	"cube/internal/memnet"
+	"cube/internal/test/memnet"
 )
 
 func TestServersAndClientsFindEachOther(t *testing.T) {

@@ -13,9 +13,9 @@ import (
 	"go.uber.org/goleak"
 
 	"cube/api"
-	"cube/internal/lib/seal"
-	"cube/internal/memnet"
-	"cube/internal/waittest"
+	"cube/internal/protocol/seal"
+	"cube/internal/test/memnet"
+	"cube/internal/test/waittest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -15,9 +15,9 @@ import (
 	"golang.org/x/time/rate"
 
 	"cube/api"
-	"cube/internal/lib/address"
 	"cube/internal/lib/backoff"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/address"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
-	"cube/internal/lib/address"
+	"cube/internal/protocol/address"
 )
 
 // Version 1 of the member metadata has the following layout:

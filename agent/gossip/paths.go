@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/address"
+	"cube/internal/protocol/address"
 )
 
 const (

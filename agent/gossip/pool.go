@@ -26,10 +26,10 @@ import (
 	"golang.org/x/time/rate"
 
 	"cube/api"
-	"cube/internal/lib/address"
 	"cube/internal/lib/budget"
-	"cube/internal/lib/model"
-	"cube/internal/lib/seal"
+	"cube/internal/model"
+	"cube/internal/protocol/address"
+	"cube/internal/protocol/seal"
 )
 
 // DefaultPort is the default gossip port, for TCP and UDP.

@@ -15,9 +15,9 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"cube/api"
-	"cube/internal/lib/seal"
-	"cube/internal/memnet"
-	"cube/internal/tier"
+	"cube/internal/protocol/seal"
+	"cube/internal/test/memnet"
+	"cube/internal/test/tier"
 )
 
 var sizes = flag.String("members", "60", "comma-separated pool sizes for TestScale, each at least 60")

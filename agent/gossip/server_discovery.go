@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"cube/internal/lib/address"
+	"cube/internal/protocol/address"
 )
 
 // maxDiscoveryAnswer limits the size of a discovery response. It is large enough for the server addresses of any

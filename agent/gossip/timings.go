@@ -6,7 +6,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/memberlist"
 
-	"cube/internal/lib/seal"
+	"cube/internal/protocol/seal"
 )
 
 // Timings for a local network with up to a few thousand members.

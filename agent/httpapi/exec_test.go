@@ -15,7 +15,7 @@ import (
 	"cube/api"
 	"cube/api/attach"
 	"cube/internal/lib/httpio"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 // node is a worker that only runs commands.

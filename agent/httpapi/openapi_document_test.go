@@ -13,7 +13,7 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
-	"cube/internal/apischema"
+	"cube/internal/tools/apischema"
 )
 
 type object = apischema.Object
@@ -33,7 +33,7 @@ func CheckOpenAPIDocument(t *testing.T, messages map[string]Messages) {
 		t.Fatal(err)
 	}
 	if err := types.Err(); err != nil {
-		t.Errorf("the document is incomplete (see internal/apischema/doc.go):\n%v", err)
+		t.Errorf("the document is incomplete (see internal/tools/apischema/doc.go):\n%v", err)
 	}
 	if *rewrite {
 		if err := os.WriteFile("openapi.json", []byte(want.String()), 0o644); err != nil {

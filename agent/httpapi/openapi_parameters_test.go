@@ -11,7 +11,7 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
-	"cube/internal/apischema"
+	"cube/internal/tools/apischema"
 )
 
 // A query parameter is described by the comment of the field that it fills, in a struct of the route's signature. These

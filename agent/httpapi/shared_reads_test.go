@@ -16,7 +16,7 @@ import (
 	"cube/api"
 	"cube/api/rest"
 	"cube/internal/lib/httpio"
-	"cube/internal/tier"
+	"cube/internal/test/tier"
 )
 
 // counter is a cluster with one job. Reads return the job's version, and take some time, as on a real leader.

@@ -16,11 +16,11 @@ import (
 	"cube/api/rest"
 	"cube/internal/lib/budget"
 	"cube/internal/lib/httpio"
-	"cube/internal/lib/identity"
-	"cube/internal/lib/local"
-	"cube/internal/lib/model"
 	"cube/internal/lib/share"
 	"cube/internal/lib/signal"
+	"cube/internal/model"
+	"cube/internal/protocol/identity"
+	"cube/internal/protocol/local"
 )
 
 // headerCaller carries the api.Caller of a request that one server forwards to another.

@@ -14,8 +14,8 @@ import (
 	"cube/api/rest"
 	"cube/internal/lib/budget"
 	"cube/internal/lib/httpio"
-	"cube/internal/lib/local"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/local"
 )
 
 // clientAPI is the HTTP API of a client-only agent. It never makes requests on behalf of users: if it could, root on

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"cube/internal/lib/budget"
-	"cube/internal/lib/local"
+	"cube/internal/protocol/local"
 )
 
 // localPeer is the user at the other end of a Unix socket.

@@ -7,7 +7,7 @@ import (
 
 	"cube/api"
 	"cube/internal/lib/httpio"
-	"cube/internal/lib/identity"
+	"cube/internal/protocol/identity"
 	"cube/website"
 )
 

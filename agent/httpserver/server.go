@@ -15,8 +15,8 @@ import (
 	"cube/agent/watch"
 	"cube/api"
 	"cube/api/rest"
-	"cube/internal/lib/session"
 	"cube/internal/lib/sysmem"
+	"cube/internal/protocol/session"
 )
 
 // Server is the HTTP layer of an agent that runs a server.

@@ -11,8 +11,8 @@ import (
 	"cube/agent/server/core/dispatcher"
 	"cube/api"
 	"cube/internal/lib/httpio"
-	"cube/internal/lib/rpc"
-	"cube/internal/lib/session"
+	"cube/internal/protocol/rpc"
+	"cube/internal/protocol/session"
 )
 
 // sessionHandler returns a server's handler for sessions with other agents. In addition to the API routes, it serves

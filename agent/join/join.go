@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/address"
-	"cube/internal/lib/identity"
-	"cube/internal/lib/model"
+	"cube/internal/model"
+	"cube/internal/protocol/address"
+	"cube/internal/protocol/identity"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/identity"
-	"cube/internal/lib/model"
+	"cube/internal/model"
+	"cube/internal/protocol/identity"
 )
 
 const (

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"cube/api"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 // NodeCalls passes each call from nodes to the subsystem that answers it.

@@ -17,8 +17,8 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/fsm/deployment"
-	"cube/internal/cubetest"
-	"cube/internal/lib/model"
+	"cube/internal/model"
+	"cube/internal/test/cubetest"
 )
 
 var execBody = api.ExecRequest{Command: []string{"sh"}}

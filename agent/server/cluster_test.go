@@ -18,9 +18,9 @@ import (
 	"cube/agent/server/core/replica"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/cubetest"
-	"cube/internal/lib/rpc"
-	"cube/internal/memnet"
+	"cube/internal/protocol/rpc"
+	"cube/internal/test/cubetest"
+	"cube/internal/test/memnet"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

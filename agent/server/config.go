@@ -12,10 +12,10 @@ import (
 	"cube/agent/server/storage/backup"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/address"
-	"cube/internal/lib/identity"
-	"cube/internal/lib/model"
 	"cube/internal/lib/restic"
+	"cube/internal/model"
+	"cube/internal/protocol/address"
+	"cube/internal/protocol/identity"
 )
 
 // Config configures a Server. All fields are required unless marked optional.

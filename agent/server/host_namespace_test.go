@@ -12,8 +12,8 @@ import (
 
 	"cube/agent/httpapi"
 	"cube/api"
-	"cube/internal/cubetest"
-	"cube/internal/memnet"
+	"cube/internal/test/cubetest"
+	"cube/internal/test/memnet"
 )
 
 func rawExecJob(name string, count int) *api.Job {

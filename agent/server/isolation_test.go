@@ -17,12 +17,12 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/fsm"
-	"cube/internal/cubetest"
-	"cube/internal/lib/identity"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
-	"cube/internal/memnet"
+	"cube/internal/model"
+	"cube/internal/protocol/identity"
+	"cube/internal/protocol/rpc"
+	"cube/internal/test/cubetest"
+	"cube/internal/test/memnet"
 )
 
 func TestNodeAddresses(t *testing.T) {

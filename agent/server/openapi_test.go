@@ -14,7 +14,7 @@ import (
 
 	"cube/agent/httpapi"
 	"cube/api"
-	"cube/internal/cubetest"
+	"cube/internal/test/cubetest"
 )
 
 // openAPISchema compiles the OpenAPI Initiative's schema for version 3.1.

@@ -54,8 +54,8 @@ import (
 	"cube/agent/server/workloads/rebalance"
 	"cube/agent/server/workloads/scheduling"
 	"cube/api"
-	"cube/internal/lib/generation"
-	"cube/internal/lib/session"
+	"cube/internal/protocol/generation"
+	"cube/internal/protocol/session"
 )
 
 // shutdownTimeout is how long to wait for goroutines to exit during shutdown. After a disk failure, some of them

@@ -21,9 +21,9 @@ import (
 
 	"cube/api"
 	"cube/internal/lib/httpio"
-	"cube/internal/lib/identity"
-	"cube/internal/lib/local"
 	"cube/internal/lib/stall"
+	"cube/internal/protocol/identity"
+	"cube/internal/protocol/local"
 )
 
 // DefaultAddress is the default address of an agent's HTTP API.

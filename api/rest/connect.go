@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"cube/api"
-	"cube/internal/lib/identity"
+	"cube/internal/protocol/identity"
 )
 
 const maxTokenFile = 4 << 10 // bytes

@@ -5,7 +5,7 @@ import (
 	"net/url"
 
 	"cube/api"
-	"cube/internal/lib/identity"
+	"cube/internal/protocol/identity"
 )
 
 // Credential holds a secret and the information needed to verify the server before the secret is sent.

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/identity"
-	"cube/internal/lib/local"
+	"cube/internal/protocol/identity"
+	"cube/internal/protocol/local"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"cube/internal/tier"
+	"cube/internal/test/tier"
 )
 
 // TestGuide builds the guide's program as a module of its own, and runs it.

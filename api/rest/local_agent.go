@@ -12,7 +12,7 @@ import (
 
 	"cube/api"
 	"cube/internal/lib/httpio"
-	"cube/internal/lib/local"
+	"cube/internal/protocol/local"
 )
 
 // PathLocalAgent is the endpoint that returns a LocalAgent. It is only served on an agent's Unix socket.

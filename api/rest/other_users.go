@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"cube/api"
-	"cube/internal/lib/local"
+	"cube/internal/protocol/local"
 )
 
 // AllowOtherUsers lets a client created by NewClient fall back to an agent run by an unprivileged user on this machine.

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"cube/internal/lib/identity"
+	"cube/internal/protocol/identity"
 )
 
 // LocalUI returns the loopback address of the given cluster's web UI, or "" if no server on this machine serves the UI.

@@ -10,7 +10,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // machineID makes one problem of the states that a machine goes through on its way down.

@@ -7,7 +7,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // clusterTexts contains the text for each code in api/reason/cluster.go.

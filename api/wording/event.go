@@ -10,7 +10,7 @@ import (
 	"cube/api"
 	"cube/api/brief"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // Event converts a timeline entry or a single event for display. The name callback resolves node IDs to names.

@@ -5,7 +5,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 func TestOneTaskDoesNotExplainAnother(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // TagUnknown warns that a tag could not be looked up. kept is the digest that the job has instead, or "".

@@ -9,7 +9,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 func jobProblem(kind, job string, severity api.Severity, summary, reason, hint string) api.Problem {

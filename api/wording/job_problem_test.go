@@ -7,10 +7,11 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
-// TestProblems covers the problems that in-memory clusters can't produce. The others are tested in internal/cubetest.
+// TestProblems covers the problems that in-memory clusters can't produce. The others are tested in
+// internal/test/cubetest.
 func TestProblems(t *testing.T) {
 	now := time.Date(2026, 3, 1, 0, 0, 0, 0, time.UTC)
 	instances := func(failure model.Failure, message api.Reason) *FailingInstances {

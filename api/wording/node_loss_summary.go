@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // NodeLossCheck summarizes in one line whether the cluster can tolerate the loss of any single node.

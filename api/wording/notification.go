@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // Notification describes a job's event in one line. The name callback resolves node IDs to names.

@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // Refusal holds the facts about a refusal that its reader may see.

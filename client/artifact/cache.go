@@ -19,10 +19,10 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/internal/lib/dirtree"
-	"cube/internal/lib/model"
 	"cube/internal/lib/share"
 	"cube/internal/lib/signal"
 	"cube/internal/lib/sysmem"
+	"cube/internal/model"
 )
 
 // Config is what a Cache needs from its node.

@@ -11,7 +11,7 @@ import (
 	"cube/client/driver"
 	"cube/client/instance"
 	"cube/client/runner"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // The container of a console ('cube task exec -fresh') is an ordinary allocation with one more rule: it only runs while

@@ -9,7 +9,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // OpenFiles is a program's limit on open files, unless its task sets one or the machine allows fewer. It is systemd's

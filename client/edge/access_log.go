@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 // AccessLog implements client.Config.AccessLog.

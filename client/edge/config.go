@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/api"
-	"cube/internal/lib/seal"
+	"cube/internal/protocol/seal"
 )
 
 // Files in Config.Dir. The edge process can only create files in workDir, which the agent never reads.

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 // Subscription returns the routing data that the process needs from the servers, or nil if it needs nothing or is not

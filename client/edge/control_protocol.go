@@ -12,7 +12,7 @@ import (
 
 	"cube/client/edge/shortage"
 	"cube/internal/lib/hang"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 // Each connection to the control socket carries one request and its response, in JSON. After an upgrade, the agent

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/rpc"
 )
 
 // serveControl handles the agent's requests until the process exits.

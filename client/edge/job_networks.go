@@ -6,7 +6,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // jobMember returns the member that has an address on a job network, or nil.

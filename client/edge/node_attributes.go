@@ -12,7 +12,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/edge/vip"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 const namesProblem = "containers on this node can't reach services by name: "

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"cube/api"
-	"cube/internal/netnstest"
+	"cube/internal/test/netnstest"
 )
 
 func TestIdleNodeReportsAnOverlappingNetwork(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"context"
 	"net"
 
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 // outcomes wraps the lists in a struct, for the same reason as requestTotals.

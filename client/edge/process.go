@@ -22,14 +22,14 @@ import (
 	"cube/client/edge/table"
 	"cube/client/edge/vip"
 	"cube/client/edge/web"
-	"cube/internal/lib/address"
 	"cube/internal/lib/background"
 	"cube/internal/lib/budget"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 	"cube/internal/lib/sysmem"
 	"cube/internal/lib/version"
+	"cube/internal/model"
+	"cube/internal/protocol/address"
+	"cube/internal/protocol/rpc"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"net"
 	"time"
 
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/rpc"
 )
 
 // successorInterval is how long a replaced process may keep a connection that is no longer allowed.

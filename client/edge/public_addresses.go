@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cube/api"
-	"cube/internal/lib/address"
+	"cube/internal/protocol/address"
 )
 
 // publicAddresses returns where visitors reach the edge. Unless that is configured, it is the first public address of

@@ -7,7 +7,7 @@ import (
 	"cube/api"
 	"cube/client/edge/refusal"
 	"cube/client/edge/vip"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // refusalList wraps the list in a struct, for the same reason as requestTotals.

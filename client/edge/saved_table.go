@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"cube/internal/lib/atomicfile"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 const (

@@ -6,9 +6,9 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
-	"cube/internal/lib/seal"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
+	"cube/internal/protocol/seal"
 )
 
 func TestSavedTable(t *testing.T) {

@@ -29,10 +29,10 @@ import (
 	"cube/client/edge/table"
 	"cube/client/edge/vip"
 	"cube/internal/lib/budget"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
-	"cube/internal/netnstest"
-	"cube/internal/waittest"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
+	"cube/internal/test/netnstest"
+	"cube/internal/test/waittest"
 )
 
 // namesMachine is the test's network namespace, with a container on the first bridge.

@@ -15,8 +15,8 @@ import (
 	"cube/client/driver"
 	"cube/client/edge/dns"
 	"cube/client/edge/vip"
-	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
+	"cube/internal/model"
 )
 
 // Attach implements driver.PrivateNetwork. It does nothing on a node that can't have a bridge.

@@ -10,7 +10,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 func TestMembersGetAddressesInTurn(t *testing.T) {

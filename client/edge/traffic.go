@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 // TakeTraffic returns what the routes have served since the previous call. It returns nil if the node is not an edge,

@@ -14,7 +14,7 @@ import (
 
 	"cube/api"
 	"cube/internal/lib/httpio"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 // apiFiles returns the files of a task with an api block.

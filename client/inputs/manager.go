@@ -17,7 +17,7 @@ import (
 	"cube/client/memfile"
 	"cube/client/runner"
 	"cube/client/state"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 // Config holds what a Manager needs.

@@ -9,7 +9,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/launch"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 func TestRenderSecrets(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 	"cube/client/driver"
 	"cube/client/instance"
 	"cube/client/launch"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/rpc"
 )
 
 // source fetches and renders the inputs of one allocation. It is safe for concurrent use.

@@ -8,7 +8,7 @@ import (
 	"cube/api/reason"
 	"cube/api/wording"
 	"cube/client/driver"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // checkState tracks the results of a single health check.

@@ -11,7 +11,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/client/driver"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // After a failed check, the next instance waits until the previous one has been removed.

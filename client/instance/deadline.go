@@ -5,7 +5,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // Deadline returns when the allocation needs a Tick to enforce a time limit, or zero if it has none.

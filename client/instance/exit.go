@@ -7,7 +7,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/client/driver"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // shortRun is the uptime below which a crash may be due to a dependency that has not started yet.

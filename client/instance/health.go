@@ -6,7 +6,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/internal/lib/backoff"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // healthTracker tracks the health of an allocation's current instance. It is only used for tasks that have checks and

@@ -7,7 +7,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/client/driver"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // webCheck is a check that is probed every ten seconds and has no start period.

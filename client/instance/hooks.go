@@ -9,7 +9,7 @@ import (
 	"cube/api/reason"
 	"cube/api/wording"
 	"cube/client/driver"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // In this package, "hook" covers sidecars as well as prestart and poststop hooks. Hooks have the same lifecycle as main

@@ -5,7 +5,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // killShown is how long an instance's status mentions a kill. After that, only the timeline does.

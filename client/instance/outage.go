@@ -7,7 +7,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/client/driver"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // Outage is what the client knows about an instance while its engine doesn't respond.

@@ -6,7 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // Policy holds the task or hook settings that drive an allocation's lifecycle. It is nil until the job spec has

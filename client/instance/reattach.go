@@ -8,7 +8,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/client/driver"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // markUnknown moves the allocation and its hooks to StageUnknown, skipping any that are terminal.

@@ -5,7 +5,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // record is an event that says nothing about how the program is doing, so its health is not judged again. It is a

@@ -6,7 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // reloadState tracks whether an instance stays healthy after its files have changed. It is not persisted. After a

@@ -6,7 +6,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/internal/lib/backoff"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // restartTracker counts an allocation's restarts to enforce its restart policy.

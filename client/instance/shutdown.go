@@ -6,7 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // ShuttingDown means that the machine is about to go down. It begins a restart, and the caller must hold back the next

@@ -7,7 +7,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/client/driver"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // Stage is the state of an allocation on this node. It is more detailed than api.Phase, which is reported to the

@@ -7,7 +7,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/client/driver"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // Event is something that has happened to an allocation: one of the types below, or Probed, Counted, Killed,

@@ -8,7 +8,7 @@ import (
 	"cube/api/reason"
 	"cube/client/driver"
 	"cube/internal/lib/backoff"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // requestStop begins stopping the allocation. If a shutdown delay is in progress, the instance keeps running until

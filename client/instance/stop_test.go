@@ -7,7 +7,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/client/driver"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // TestStopStages stops allocations in each stage, with and without a shutdown delay.

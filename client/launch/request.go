@@ -13,7 +13,7 @@ import (
 	"cube/client/device"
 	"cube/client/driver"
 	"cube/client/instance"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // Request describes an instance to start.

@@ -18,7 +18,7 @@ import (
 	"cube/client/driver"
 	"cube/client/driver/fake"
 	"cube/client/instance"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 func specWorld(change func(*api.Task)) (*instance.State, *api.Task, *api.Node) {

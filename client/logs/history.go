@@ -20,9 +20,9 @@ import (
 	"cube/client/instance"
 	"cube/client/logstore"
 	"cube/client/runner"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/share"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/rpc"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"cube/client/instance"
 	"cube/client/logship"
 	"cube/client/runner"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // maxRemovalsForLogs limits how many times removing an exited instance can be postponed while its log is being shipped.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // lossReportDelay gives all readers time to find their gaps after an outage, so that one log line covers them all.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"cube/internal/waittest"
+	"cube/internal/test/waittest"
 )
 
 // rsyslogConfig writes each message's parsed fields to a file.

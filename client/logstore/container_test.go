@@ -15,7 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"cube/api"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 // growingLog is the log of a running container.

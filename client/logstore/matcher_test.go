@@ -6,7 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/logmerge"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 func TestSearchMatchesVisibleText(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 	"cube/api/brief"
 	"cube/api/logmerge"
 	"cube/client/driver/transcript"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 // search is one call of Store.Search. Only one of its parts runs at a time.

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 // container returns a log whose records are in the format of package transcript.

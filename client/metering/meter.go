@@ -8,8 +8,8 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
+	"cube/internal/model"
 )
 
 const (

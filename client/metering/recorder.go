@@ -11,9 +11,9 @@ import (
 	"cube/client/driver"
 	"cube/client/instance"
 	"cube/client/runner"
-	"cube/internal/lib/history"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/history"
+	"cube/internal/protocol/rpc"
 )
 
 // recorder measures the machine, its containers and its routes for the charts.

@@ -10,8 +10,8 @@ import (
 	"cube/client/fingerprint"
 	"cube/client/instance"
 	"cube/client/runner"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 // Config holds what a Service needs.

@@ -9,8 +9,8 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 // startingDelay is how long a "preparing" status is held back. Most instances start within this time, so the servers

@@ -10,8 +10,8 @@ import (
 
 	"cube/api"
 	"cube/client/runner"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/rpc"
 )
 
 const (

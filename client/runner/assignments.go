@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"cube/client/instance"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 // ApplyAssignments applies the assignments and job specs returned by a poll.

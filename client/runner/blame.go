@@ -11,7 +11,7 @@ import (
 	"cube/api/wording"
 	"cube/client/driver"
 	"cube/client/instance"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // maxRefusals is how often the machine may make a start fail although no fingerprint finds a fault.

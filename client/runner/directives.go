@@ -10,8 +10,8 @@ import (
 	"cube/api/reason"
 	"cube/api/wording"
 	"cube/client/instance"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 // pendingStops tracks the allocations that the servers told the node to stop during registration.

@@ -11,7 +11,7 @@ import (
 	"cube/client/instance"
 	"cube/client/launch"
 	"cube/internal/lib/background"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // MarkDirty makes the runner advance the allocation once the current function has returned.

@@ -11,7 +11,7 @@ import (
 	"cube/api/reason"
 	"cube/client/instance"
 	"cube/client/state"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // Loop is the state of the goroutine that owns all allocations. Code only gets it as an argument, on that goroutine,

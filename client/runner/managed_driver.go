@@ -14,8 +14,8 @@ import (
 	"cube/client/driver"
 	"cube/client/instance"
 	"cube/internal/lib/backoff"
-	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
+	"cube/internal/model"
 )
 
 // managedDriver wraps a driver with the runner's per-driver state.

@@ -8,7 +8,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/instance"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // predecessorPoll is how often an allocation checks whether the one that is in its way has ended.

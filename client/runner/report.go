@@ -6,7 +6,7 @@ import (
 
 	"cube/api"
 	"cube/client/instance"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // Acknowledged records which statuses the servers have accepted. If an allocation is unknown to them, the node

@@ -8,7 +8,7 @@ import (
 	"cube/client/driver"
 	"cube/client/instance"
 	"cube/client/state"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 // spec is a job version. It is shared by all allocations of that version.

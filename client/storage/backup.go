@@ -13,10 +13,10 @@ import (
 	"cube/client/migrate"
 	"cube/client/runner"
 	"cube/client/volume"
-	"cube/internal/lib/model"
 	"cube/internal/lib/restic"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/share"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 // BackUpVolume implements rpc.Worker.

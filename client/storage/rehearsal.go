@@ -17,8 +17,8 @@ import (
 	"cube/client/runner"
 	"cube/client/volume"
 	"cube/internal/lib/dirtree"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/rpc"
 )
 
 // A rehearsal's volumes are in Config.Rehearsals, in a directory for each allocation. See api.RehearsalVolumes.

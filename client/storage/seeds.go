@@ -15,10 +15,10 @@ import (
 	"cube/client/launch"
 	"cube/client/runner"
 	"cube/client/volume"
-	"cube/internal/lib/model"
 	"cube/internal/lib/ociarchive"
 	"cube/internal/lib/seed"
 	"cube/internal/lib/signal"
+	"cube/internal/model"
 )
 
 // ApplySeeds gives the task's volumes their seeds, before an instance's first container starts.

@@ -15,8 +15,8 @@ import (
 	"cube/client/launch"
 	"cube/client/migrate"
 	"cube/client/runner"
-	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
+	"cube/internal/model"
 )
 
 // Volume performs one step of a volume create, move or delete operation on this node; see rpc.Worker. Before returning,

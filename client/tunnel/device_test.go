@@ -8,7 +8,7 @@ import (
 
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 func private(n byte) netip.Addr { return netip.AddrFrom4([4]byte{198, 18, 128, n}) }

@@ -7,8 +7,8 @@ import (
 
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
-	"cube/internal/lib/address"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/address"
+	"cube/internal/protocol/rpc"
 )
 
 // chooseEndpoints picks an endpoint for each peer that has two. While a peer is silent, they take turns.

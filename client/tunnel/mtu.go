@@ -16,7 +16,7 @@ import (
 	"golang.org/x/net/ipv4"
 
 	"cube/client/driver/netns"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 
 	"cube/api"
 	"cube/internal/lib/atomicfile"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/rpc"
 )
 
 const stateFile = "peers.json"

@@ -20,8 +20,8 @@ import (
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
 	"cube/api"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/rpc"
 )
 
 const (

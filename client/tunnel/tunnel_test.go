@@ -23,10 +23,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cube/api"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
-	"cube/internal/netnstest"
-	"cube/internal/waittest"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
+	"cube/internal/test/netnstest"
+	"cube/internal/test/waittest"
 )
 
 func TestMain(m *testing.M) {

@@ -9,8 +9,8 @@ import (
 	"cube/api"
 	"cube/internal/lib/dirtree"
 	"cube/internal/lib/restic"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/rpc"
 )
 
 var errEmpty = errors.New("the volume is empty: check that its disk is mounted, and that the task writes to it")

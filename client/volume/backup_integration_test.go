@@ -18,9 +18,9 @@ import (
 
 	"cube/agent/server/storage/backup"
 	"cube/api"
-	"cube/internal/lib/model"
 	"cube/internal/lib/restic"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 func TestBackupWithRestic(t *testing.T) {

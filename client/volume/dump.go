@@ -15,8 +15,8 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 // DumpFunc runs the backup command, like driver.Driver.Exec.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // wipe removes the volume's files after the node has seen them.

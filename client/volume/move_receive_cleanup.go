@@ -10,7 +10,7 @@ import (
 
 	"cube/api"
 	"cube/client/migrate"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 const incomingPrefix = ".incoming-"

@@ -13,7 +13,7 @@ import (
 
 	"cube/api"
 	"cube/client/migrate"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 func succeed(t *testing.T, errs ...error) {

@@ -17,7 +17,7 @@ import (
 	"cube/api"
 	"cube/internal/lib/atomicfile"
 	"cube/internal/lib/dirtree"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 const (

@@ -16,8 +16,8 @@ import (
 	"cube/api"
 	"cube/internal/lib/atomicfile"
 	"cube/internal/lib/dirtree"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 const (

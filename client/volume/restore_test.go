@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"cube/api"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 func noError(t *testing.T, errs ...error) {

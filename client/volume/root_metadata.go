@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cube/client/migrate"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 func readRoot(dir string) (rpc.VolumeRoot, error) {

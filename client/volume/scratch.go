@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cube/api"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 // RestoreScratch restores a backup into a directory of dir that is named after the volume. The node doesn't know it as

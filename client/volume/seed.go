@@ -17,10 +17,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cube/api"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/seed"
 	"cube/internal/lib/share"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 const (

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/model"
 	"cube/internal/lib/seed"
+	"cube/internal/model"
 )
 
 // seeded is a volume, and the servers that have its next seed. Files are written as "a=1 dir/b=2 link=@target".

@@ -17,8 +17,8 @@ import (
 	"cube/api"
 	"cube/internal/lib/atomicfile"
 	"cube/internal/lib/dirtree"
-	"cube/internal/lib/model"
 	"cube/internal/lib/share"
+	"cube/internal/model"
 )
 
 // withdrawTime is how long a volume stays unavailable while waiting for the servers to confirm its deletion. If the

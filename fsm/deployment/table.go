@@ -4,7 +4,7 @@ package deployment
 import (
 	"cube/api"
 	"cube/fsm/rowtree"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // Table holds all deployments, indexed by ID and by job. It is not safe for concurrent use. Callers must not modify the

@@ -8,7 +8,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // Request is a request to launch a periodic or parameterized job, either on schedule or through a dispatch.

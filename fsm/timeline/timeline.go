@@ -4,7 +4,7 @@ package timeline
 
 import (
 	"cube/fsm/rowtree"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // MaxEntries is the maximum number of entries in a job's timeline.

@@ -11,7 +11,7 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 func restarted(slot uint32, at time.Duration, why string) model.Event {

@@ -11,7 +11,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // Outcome is the result of assessing an active deployment.

@@ -13,7 +13,7 @@ import (
 	"cube/api/wording"
 	"cube/fsm"
 	"cube/fsm/deployment"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 	"cube/scheduler"
 	"cube/scheduler/rollout"
 )

@@ -6,7 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // releaseRecheck is how often a deployment with a pending release step is assessed if no allocation changes. It has to

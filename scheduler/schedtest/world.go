@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // World is an in-memory implementation of scheduler.State and scheduler.Cluster. Add nodes, jobs and allocations, call

@@ -9,7 +9,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 	"cube/scheduler"
 )
 

@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 	"cube/scheduler"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // future extends draft with the ability to apply plans. It assumes that the submitted jobs' instances always start and

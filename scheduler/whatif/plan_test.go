@@ -14,7 +14,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/api/wording"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 	"cube/scheduler"
 	"cube/scheduler/schedtest"
 )

@@ -8,7 +8,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 	"cube/scheduler"
 	"cube/scheduler/preempt"
 )

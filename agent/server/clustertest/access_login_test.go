@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/cubetest"
-	"cube/internal/memnet"
+	"cube/internal/test/cubetest"
+	"cube/internal/test/memnet"
 )
 
 func inviteAlice(m *cubetest.Server, role api.AccessRole) *api.IssuedToken {

@@ -11,9 +11,9 @@ import (
 	"cube/agent/server/core/replica"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/cubetest"
-	"cube/internal/memnet"
-	"cube/internal/tier"
+	"cube/internal/test/cubetest"
+	"cube/internal/test/memnet"
+	"cube/internal/test/tier"
 )
 
 func auditFile(m *cubetest.Server) string {

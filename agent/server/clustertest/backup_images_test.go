@@ -11,9 +11,9 @@ import (
 
 	"cube/agent/server/images"
 	"cube/api"
-	"cube/internal/cubetest"
 	"cube/internal/lib/ociarchive/archivetest"
-	"cube/internal/memnet"
+	"cube/internal/test/cubetest"
+	"cube/internal/test/memnet"
 )
 
 // deployImage pushes an image and makes it the current one of a job.

@@ -22,9 +22,9 @@ import (
 	"cube/agent/server/storage/backup"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/cubetest"
-	"cube/internal/lib/seal"
-	"cube/internal/memnet"
+	"cube/internal/protocol/seal"
+	"cube/internal/test/cubetest"
+	"cube/internal/test/memnet"
 )
 
 func directoryTarget(dir string, every time.Duration, keep int) api.BackupStore {

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/cubetest"
 	"cube/internal/lib/share"
+	"cube/internal/test/cubetest"
 )
 
 func TestCostlyRequests(t *testing.T) {

@@ -10,10 +10,10 @@ import (
 	"cube/agent/server/core/dispatcher"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/cubetest"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
-	"cube/internal/memnet"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
+	"cube/internal/test/cubetest"
+	"cube/internal/test/memnet"
 )
 
 // TestServerBehindNode checks that a server waits if its state is older than what the node has seen, and then sends the

@@ -11,10 +11,10 @@ import (
 	"cube/agent/server/core/sessions"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/cubetest"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
-	"cube/internal/memnet"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
+	"cube/internal/test/cubetest"
+	"cube/internal/test/memnet"
 )
 
 // TestCopiedDataDirectoryIsRejected starts two nodes with the same ID. The second one must be rejected.

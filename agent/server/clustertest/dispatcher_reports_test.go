@@ -10,10 +10,10 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/cubetest"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
-	"cube/internal/memnet"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
+	"cube/internal/test/cubetest"
+	"cube/internal/test/memnet"
 )
 
 // TestReportsShareEntries checks that simultaneous reports from many nodes need only a few log entries.

@@ -6,10 +6,10 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/cubetest"
 	"cube/internal/lib/ociarchive/archivetest"
-	"cube/internal/lib/rpc"
-	"cube/internal/memnet"
+	"cube/internal/protocol/rpc"
+	"cube/internal/test/cubetest"
+	"cube/internal/test/memnet"
 )
 
 func TestAttackImagesWithoutPermission(t *testing.T) {

@@ -14,9 +14,9 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/fsm"
-	"cube/internal/cubetest"
-	"cube/internal/lib/rpc"
-	"cube/internal/memnet"
+	"cube/internal/protocol/rpc"
+	"cube/internal/test/cubetest"
+	"cube/internal/test/memnet"
 )
 
 const certificateMonth = 30 * 24 * time.Hour

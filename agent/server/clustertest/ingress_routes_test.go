@@ -7,9 +7,9 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/cubetest"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
+	"cube/internal/test/cubetest"
 )
 
 // routedFile returns a task file that has the given block on line 4.

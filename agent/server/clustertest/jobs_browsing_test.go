@@ -15,9 +15,9 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/fsm"
-	"cube/internal/cubetest"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
+	"cube/internal/test/cubetest"
 )
 
 // getAs reads a route over HTTP and decodes the response.

@@ -5,10 +5,10 @@ import (
 	"testing"
 
 	"cube/api"
-	"cube/internal/cubetest"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
-	"cube/internal/memnet"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
+	"cube/internal/test/cubetest"
+	"cube/internal/test/memnet"
 )
 
 // TestDevices tracks devices from a node's registration to the scheduler, and from there to assignments, allocations

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"cube/api"
-	"cube/internal/cubetest"
-	"cube/internal/memnet"
+	"cube/internal/test/cubetest"
+	"cube/internal/test/memnet"
 )
 
 func TestPurge(t *testing.T) {

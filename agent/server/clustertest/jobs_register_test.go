@@ -6,8 +6,8 @@ import (
 
 	"cube/agent/server/workloads/jobs"
 	"cube/api"
-	"cube/internal/cubetest"
-	"cube/internal/memnet"
+	"cube/internal/test/cubetest"
+	"cube/internal/test/memnet"
 )
 
 // TestTaskFile submits a task file. A repeated request has no effect, and a different one with the same request ID is a

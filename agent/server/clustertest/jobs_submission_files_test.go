@@ -10,8 +10,8 @@ import (
 
 	"cube/agent/server/core/keyring"
 	"cube/api"
-	"cube/internal/cubetest"
-	"cube/internal/memnet"
+	"cube/internal/test/cubetest"
+	"cube/internal/test/memnet"
 )
 
 // A server only knows the files that come with a task file, and only keeps their values encrypted.

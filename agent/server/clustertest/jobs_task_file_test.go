@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"cube/api"
-	"cube/internal/cubetest"
+	"cube/internal/test/cubetest"
 )
 
 // An editor sends these requests whenever the user pauses.

@@ -8,8 +8,8 @@ import (
 	"cube/agent/server/core/keyring"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/cubetest"
-	"cube/internal/memnet"
+	"cube/internal/test/cubetest"
+	"cube/internal/test/memnet"
 )
 
 func TestJobHistory(t *testing.T) {

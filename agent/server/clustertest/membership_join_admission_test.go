@@ -13,10 +13,10 @@ import (
 
 	"cube/agent/join"
 	"cube/api"
-	"cube/internal/cubetest"
-	"cube/internal/lib/identity"
-	"cube/internal/lib/model"
-	"cube/internal/memnet"
+	"cube/internal/model"
+	"cube/internal/protocol/identity"
+	"cube/internal/test/cubetest"
+	"cube/internal/test/memnet"
 )
 
 // applicant returns a machine that is not a member. The codes that it shows are stored in code.

@@ -16,12 +16,12 @@ import (
 	"cube/api"
 	"cube/api/rest"
 	"cube/fsm"
-	"cube/internal/cubetest"
-	"cube/internal/lib/identity"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
-	"cube/internal/lib/session"
-	"cube/internal/memnet"
+	"cube/internal/model"
+	"cube/internal/protocol/identity"
+	"cube/internal/protocol/rpc"
+	"cube/internal/protocol/session"
+	"cube/internal/test/cubetest"
+	"cube/internal/test/memnet"
 )
 
 func TestAttackCertificates(t *testing.T) {

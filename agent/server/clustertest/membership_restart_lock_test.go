@@ -10,8 +10,8 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/cubetest"
-	"cube/internal/memnet"
+	"cube/internal/test/cubetest"
+	"cube/internal/test/memnet"
 )
 
 // acquiresLock waits until m acquires the restart lock, which must happen long before the previous lock would expire.

@@ -8,10 +8,10 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/cubetest"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
-	"cube/internal/memnet"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
+	"cube/internal/test/cubetest"
+	"cube/internal/test/memnet"
 )
 
 // TestNodeFails checks that a failed node's instances move to another node after the grace period. When the node comes

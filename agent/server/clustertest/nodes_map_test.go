@@ -10,7 +10,7 @@ import (
 
 	"cube/agent/httpapi"
 	"cube/api"
-	"cube/internal/cubetest"
+	"cube/internal/test/cubetest"
 )
 
 func TestNodeMapWakesOnPlacementAndRespectsNamespaces(t *testing.T) {

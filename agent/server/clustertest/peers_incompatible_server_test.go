@@ -6,11 +6,11 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/cubetest"
-	"cube/internal/memnet"
+	"cube/internal/test/cubetest"
+	"cube/internal/test/memnet"
 )
 
-// Upgrades need several builds, so TestRollingUpgrade in internal/e2e covers them.
+// Upgrades need several builds, so TestRollingUpgrade in internal/test/e2e covers them.
 
 func TestIncompatibleHello(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {

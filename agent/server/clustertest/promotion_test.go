@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"cube/api"
-	"cube/internal/cubetest"
 	"cube/internal/lib/ociarchive/archivetest"
-	"cube/internal/memnet"
+	"cube/internal/test/cubetest"
+	"cube/internal/test/memnet"
 )
 
 const file = `

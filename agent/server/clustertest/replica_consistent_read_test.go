@@ -6,8 +6,8 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/cubetest"
-	"cube/internal/memnet"
+	"cube/internal/test/cubetest"
+	"cube/internal/test/memnet"
 )
 
 // TestBlockingQueries checks that a blocking query returns only when the requested data changes.

@@ -7,8 +7,8 @@ import (
 
 	"cube/agent/server/core/replica"
 	"cube/fsm"
-	"cube/internal/cubetest"
-	"cube/internal/memnet"
+	"cube/internal/test/cubetest"
+	"cube/internal/test/memnet"
 )
 
 // TestRecoveredServerStartsEpoch checks that a recovered server starts a new epoch. The lost servers may have assigned

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"cube/internal/cubetest"
-	"cube/internal/memnet"
+	"cube/internal/test/cubetest"
+	"cube/internal/test/memnet"
 )
 
 // TestSuccession checks that a killed leader is replaced immediately. The failure of a whole machine is only detected

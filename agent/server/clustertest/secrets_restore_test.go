@@ -10,8 +10,8 @@ import (
 	"cube/agent/server/network/certificates/certtest"
 	"cube/agent/server/security/secrets"
 	"cube/api"
-	"cube/internal/cubetest"
-	"cube/internal/memnet"
+	"cube/internal/test/cubetest"
+	"cube/internal/test/memnet"
 )
 
 func TestAttackSwappedCiphertext(t *testing.T) {

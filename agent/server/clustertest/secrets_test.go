@@ -10,10 +10,10 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/fsm"
-	"cube/internal/cubetest"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
-	"cube/internal/memnet"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
+	"cube/internal/test/cubetest"
+	"cube/internal/test/memnet"
 )
 
 // confidentialJob returns a job that uses the secret db and has a sensitive value.

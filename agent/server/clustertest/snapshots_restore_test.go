@@ -12,9 +12,9 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/cubetest"
-	"cube/internal/lib/session"
-	"cube/internal/memnet"
+	"cube/internal/protocol/session"
+	"cube/internal/test/cubetest"
+	"cube/internal/test/memnet"
 )
 
 func TestSnapshotSaveAndRestore(t *testing.T) {

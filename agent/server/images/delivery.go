@@ -9,7 +9,7 @@ import (
 	"cube/agent/server/images/imagestore"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 // assignedImage returns the requested image if the node needs it for one of its live allocations. The image is looked

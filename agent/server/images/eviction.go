@@ -9,7 +9,7 @@ import (
 	"cube/agent/server/images/imagestore"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 // makeRoom evicts the fewest old images with which a push fits. If it wouldn't fit without them either, they all stay.

@@ -7,7 +7,7 @@ import (
 	"cube/agent/server/images/imagestore"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 // Layer is a blob of a namespace. An image's configuration counts as a layer.

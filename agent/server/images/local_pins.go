@@ -11,8 +11,8 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/lib/model"
 	"cube/internal/lib/share"
+	"cube/internal/model"
 	"cube/scheduler"
 )
 

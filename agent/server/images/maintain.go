@@ -11,8 +11,8 @@ import (
 	"cube/agent/server/images/imagestore"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/rpc"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/rpc"
 )
 
 // NeededImages implements rpc.Dispatcher. Any server can serve the request from its local state.

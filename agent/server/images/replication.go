@@ -15,8 +15,8 @@ import (
 	"cube/agent/server/core/peers"
 	"cube/agent/server/images/imagestore"
 	"cube/api"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/share"
+	"cube/internal/protocol/rpc"
 )
 
 // maxBlobCopies limits how many blobs a server copies from its peers at a time. Copies don't count as transfers,

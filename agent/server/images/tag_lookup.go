@@ -10,8 +10,8 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/model"
 	"cube/internal/lib/share"
+	"cube/internal/model"
 )
 
 const (

@@ -11,9 +11,9 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/model"
 	"cube/internal/lib/share"
 	"cube/internal/lib/signal"
+	"cube/internal/model"
 )
 
 const (

@@ -21,8 +21,8 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/driver/drivertest"
-	"cube/internal/hello/helloimage"
 	"cube/internal/lib/ociarchive/archivetest"
+	"cube/internal/test/hello/helloimage"
 )
 
 // testSource serves one image and counts the layers that are downloaded.

@@ -10,7 +10,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // withClusterImages loads any missing images from the cluster's image store into Docker, and keeps those with a local

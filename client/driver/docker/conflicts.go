@@ -15,7 +15,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // labelProject is on the containers and networks of Docker Compose.

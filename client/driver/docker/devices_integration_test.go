@@ -10,7 +10,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/driver/drivertest"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // TestDevicePassthrough checks that a program can only open the device if it is assigned to the instance. It

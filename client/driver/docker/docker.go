@@ -25,7 +25,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/driver/transcript"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // Name is the name of this driver in task files.

@@ -12,7 +12,7 @@ import (
 
 	"cube/client/driver"
 	"cube/client/driver/drivertest"
-	"cube/internal/hello/helloimage"
+	"cube/internal/test/hello/helloimage"
 )
 
 // TestMain builds the image for the tests. If there is no engine, the tests fail instead of being skipped, because

@@ -13,7 +13,7 @@ import (
 	"cube/api"
 	"cube/api/brief"
 	"cube/client/driver"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 var _ driver.EngineInspector = (*Driver)(nil)

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"cube/internal/netnstest"
+	"cube/internal/test/netnstest"
 )
 
 func TestContainerWithoutFreePortsIsNotMistakenForFirewall(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 var _ driver.LocalImageKeeper = (*Driver)(nil)

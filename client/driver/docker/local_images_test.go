@@ -15,7 +15,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // taggingEngine has images whose only layer is named after their ID. Its registries refuse every request.

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"cube/internal/waittest"
+	"cube/internal/test/waittest"
 )
 
 func TestContainerdRoot(t *testing.T) {

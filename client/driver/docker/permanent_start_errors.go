@@ -10,7 +10,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // startError classifies a failed container start based on Docker's error message.

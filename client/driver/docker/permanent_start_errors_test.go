@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"cube/client/driver"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 func TestTaskCannotBlameTheMachine(t *testing.T) {

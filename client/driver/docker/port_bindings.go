@@ -17,7 +17,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/client/driver"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 func portBindings(c *driver.Config) nat.PortMap {

@@ -12,7 +12,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 func mayLogIn(c *driver.Config, image string) bool {

@@ -24,7 +24,7 @@ import (
 
 	"cube/client/driver"
 	"cube/client/driver/drivertest"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // testRegistry is a registry with one image, shop/one:1. The image's only layer is a file of random bytes. The registry

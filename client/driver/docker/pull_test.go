@@ -14,7 +14,7 @@ import (
 	"github.com/docker/docker/pkg/jsonmessage"
 
 	"cube/client/driver"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // login makes the driver use a Docker configuration with the given credentials.

@@ -15,7 +15,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 var _ driver.TagResolver = (*Driver)(nil)

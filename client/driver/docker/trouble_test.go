@@ -21,7 +21,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/driver/drivertest"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // fault wraps the real engine to inject faults. Each non-nil function replaces or delays the corresponding call.

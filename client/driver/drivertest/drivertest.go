@@ -14,7 +14,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // Program describes what a test instance does. Each driver translates it into an image or a command. The zero value

@@ -6,7 +6,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // part returns a sidecar config for the run described by c. The sidecar joins the network of the running instance

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"cube/client/driver"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 func fingerprint(b *bench) {

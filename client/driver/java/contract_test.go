@@ -14,7 +14,7 @@ import (
 	"cube/client/driver/drivertest"
 	"cube/client/driver/sandbox"
 	"cube/client/driver/supervised"
-	"cube/internal/hello/helloimage"
+	"cube/internal/test/hello/helloimage"
 )
 
 // TestMain also implements the supervisor, because the driver starts this test binary again.

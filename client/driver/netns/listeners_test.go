@@ -10,7 +10,7 @@ import (
 	"slices"
 	"testing"
 
-	"cube/internal/netnstest"
+	"cube/internal/test/netnstest"
 )
 
 func TestListeners(t *testing.T) {

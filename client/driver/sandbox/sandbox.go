@@ -21,7 +21,7 @@ import (
 	"cube/client/driver"
 	"cube/client/driver/cgroup"
 	"cube/client/driver/supervised"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // A sandbox's run directory is also its OCI bundle, and has these entries.

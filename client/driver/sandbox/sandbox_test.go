@@ -18,7 +18,7 @@ import (
 	"cube/client/driver/cgroup"
 	"cube/client/driver/drivertest"
 	"cube/client/driver/supervised"
-	"cube/internal/hello/helloimage"
+	"cube/internal/test/hello/helloimage"
 )
 
 // TestMain also implements the supervisor, because the driver starts this test binary again.

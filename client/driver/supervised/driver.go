@@ -19,7 +19,7 @@ import (
 	"cube/client/driver"
 	"cube/client/driver/cgroup"
 	"cube/client/driver/transcript"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // Name is the name of this driver in task files.

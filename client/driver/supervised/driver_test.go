@@ -14,8 +14,8 @@ import (
 	"cube/client/driver"
 	"cube/client/driver/cgroup"
 	"cube/client/driver/drivertest"
-	"cube/internal/hello/helloimage"
-	"cube/internal/tier"
+	"cube/internal/test/hello/helloimage"
+	"cube/internal/test/tier"
 )
 
 // helloVariable is the environment variable that contains the path of the program that test instances run.
@@ -80,7 +80,7 @@ func command(p drivertest.Program) []string {
 }
 
 func TestContract(t *testing.T) {
-	tier.DependsOn(t, "cube/internal/hello")
+	tier.DependsOn(t, "cube/internal/test/hello")
 	drivertest.Run(t, drivertest.Harness{
 		Engine: func(t *testing.T) drivertest.Open {
 			dir := t.TempDir()

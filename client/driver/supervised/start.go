@@ -17,8 +17,8 @@ import (
 	"cube/client/driver"
 	"cube/client/driver/cgroup"
 	"cube/internal/lib/dirtree"
-	"cube/internal/lib/model"
 	"cube/internal/lib/watchdog"
+	"cube/internal/model"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 
 	"github.com/miekg/dns"
 
-	"cube/internal/netnstest"
-	"cube/internal/waittest"
+	"cube/internal/test/netnstest"
+	"cube/internal/test/waittest"
 )
 
 // upstream starts a name server that resolves every name to its own address. It has 100 records for big.example.

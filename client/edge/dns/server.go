@@ -15,7 +15,7 @@ import (
 	"cube/client/driver"
 	"cube/client/edge/table"
 	"cube/client/edge/vip"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // maxUDPSize is small enough to avoid fragmentation on almost all networks (DNS Flag Day 2020).

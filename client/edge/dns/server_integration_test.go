@@ -7,7 +7,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"cube/internal/netnstest"
+	"cube/internal/test/netnstest"
 )
 
 func TestRecords(t *testing.T) {

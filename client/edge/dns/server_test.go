@@ -18,9 +18,9 @@ import (
 
 	"cube/api"
 	"cube/client/edge/table"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
-	"cube/internal/netnstest"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
+	"cube/internal/test/netnstest"
 )
 
 const serverAddress = "127.0.0.100:53"

@@ -15,7 +15,7 @@ import (
 	"cube/api"
 	"cube/client/edge/table"
 	"cube/client/edge/vip"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 const (

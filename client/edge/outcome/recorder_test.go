@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 var (

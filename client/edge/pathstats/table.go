@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"cube/api/brief"
-	"cube/internal/lib/history"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/history"
+	"cube/internal/protocol/rpc"
 )
 
 const (

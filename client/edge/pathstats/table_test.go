@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 func TestGeneralize(t *testing.T) {

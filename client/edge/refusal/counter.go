@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 const (

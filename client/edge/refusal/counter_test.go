@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 func TestScanIsBoundedAndRepeatsAreBatched(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"net/netip"
 
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 var errNotAllowed = errors.New("the address is not allowed by the port's 'from' setting")

@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // listenInterval is how often to retry a port that couldn't be opened.

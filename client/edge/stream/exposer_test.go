@@ -11,9 +11,9 @@ import (
 	"github.com/pires/go-proxyproto"
 
 	"cube/api"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
-	"cube/internal/netnstest"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
+	"cube/internal/test/netnstest"
 )
 
 func TestTakenPortIsReportedAndRetried(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 
 	"cube/api"
 	"cube/client/edge/table"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // callerRecheck is how often a waiting connection chooses again between its caller's slot and the whole service.

@@ -8,8 +8,8 @@ import (
 
 	"cube/api"
 	"cube/client/edge/table"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 func TestInstanceReachesItselfBeforeItIsHealthy(t *testing.T) {

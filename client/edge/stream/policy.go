@@ -12,7 +12,7 @@ import (
 	"cube/api"
 	"cube/client/edge/refusal"
 	"cube/client/edge/table"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 var (

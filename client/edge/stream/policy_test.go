@@ -12,10 +12,10 @@ import (
 	"testing"
 
 	"cube/api"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
-	"cube/internal/netnstest"
-	"cube/internal/waittest"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
+	"cube/internal/test/netnstest"
+	"cube/internal/test/waittest"
 )
 
 // toDatabase leads all traffic to port 5432 of the service db.

@@ -16,9 +16,9 @@ import (
 	"cube/client/edge/refusal"
 	"cube/client/edge/table"
 	"cube/internal/lib/budget"
-	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
 	"cube/internal/lib/sysmem"
+	"cube/internal/model"
 )
 
 // errorPause keeps a loop from spinning while the process is out of file descriptors or memory.

@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
-	"cube/internal/netnstest"
-	"cube/internal/waittest"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
+	"cube/internal/test/netnstest"
+	"cube/internal/test/waittest"
 )
 
 // exposed is where the tests' proxy listens, for both TCP and UDP.

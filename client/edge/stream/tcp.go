@@ -16,7 +16,7 @@ import (
 	"cube/client/edge/outcome"
 	"cube/client/edge/table"
 	"cube/internal/lib/budget"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 // connection pairs a client's TCP connection with the upstream connection to an instance.

@@ -17,8 +17,8 @@ import (
 
 	"cube/api"
 	"cube/internal/lib/budget"
-	"cube/internal/lib/model"
-	"cube/internal/netnstest"
+	"cube/internal/model"
+	"cube/internal/test/netnstest"
 )
 
 func TestLargeTransferWithHalfClose(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/netnstest"
-	"cube/internal/waittest"
+	"cube/internal/test/netnstest"
+	"cube/internal/test/waittest"
 )
 
 // echoUDP starts an instance that returns each datagram with a prefix.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // bestRanked appends the backends with the lowest penalty to the given slice. In a large service, the scan stops as

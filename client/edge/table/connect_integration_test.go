@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"cube/client/edge/shortage"
-	"cube/internal/netnstest"
-	"cube/internal/waittest"
+	"cube/internal/test/netnstest"
+	"cube/internal/test/waittest"
 )
 
 func TestConnectionsShareLocalPorts(t *testing.T) {

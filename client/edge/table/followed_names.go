@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 // How long the table stays subscribed to a name after the name's last use. After that, the next lookup has to query a

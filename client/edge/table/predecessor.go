@@ -3,8 +3,8 @@ package table
 import (
 	"time"
 
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 // InUse returns the services that have open connections.

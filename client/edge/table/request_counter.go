@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 // requestCounter tracks the time integral of the number of in-flight HTTP requests. Periodic sampling would miss

@@ -5,8 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 func TestRequestsAreWeightedByTime(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 
 	"cube/api"
 	"cube/client/edge/shortage"
-	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
+	"cube/internal/model"
 )
 
 // Service represents a service that the node subscribes to, along with the local state of its instances.

@@ -12,9 +12,9 @@ import (
 	"cube/api"
 	"cube/client/edge/outcome"
 	"cube/client/edge/shortage"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 // Table holds the latest routing data from the servers. The data never expires while the servers are unreachable.

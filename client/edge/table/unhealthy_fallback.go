@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // setState records the instance's health. A previously healthy instance remains usable as a last resort, so that a

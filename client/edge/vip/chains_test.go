@@ -17,8 +17,8 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/internal/netnstest"
-	"cube/internal/waittest"
+	"cube/internal/test/netnstest"
+	"cube/internal/test/waittest"
 )
 
 // node is a machine with two containers, a program, and one peer on each other kind of interface. All ports that the

@@ -17,8 +17,8 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/driver/netns"
-	"cube/internal/netnstest"
-	"cube/internal/waittest"
+	"cube/internal/test/netnstest"
+	"cube/internal/test/waittest"
 )
 
 // advertise has the LAN's router announce itself until the node has a default route.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"cube/api"
-	"cube/internal/netnstest"
+	"cube/internal/test/netnstest"
 )
 
 func TestHasIPv6(t *testing.T) {

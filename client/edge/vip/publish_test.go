@@ -13,7 +13,7 @@ import (
 
 	"cube/client/driver"
 	"cube/client/driver/netns"
-	"cube/internal/netnstest"
+	"cube/internal/test/netnstest"
 )
 
 // addSandbox connects a sandbox, and returns its socket on UDP port 53.

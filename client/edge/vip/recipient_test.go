@@ -11,9 +11,9 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/edge/table"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
-	"cube/internal/netnstest"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
+	"cube/internal/test/netnstest"
 )
 
 func TestOldEntriesFailWithoutATunnel(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/internal/netnstest"
+	"cube/internal/test/netnstest"
 )
 
 func newClient(t *testing.T, registry, within string) Config {

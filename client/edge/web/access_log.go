@@ -10,7 +10,7 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 const (

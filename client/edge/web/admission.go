@@ -16,7 +16,7 @@ import (
 
 	"cube/api"
 	"cube/internal/lib/budget"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 const (

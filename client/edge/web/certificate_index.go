@@ -9,7 +9,7 @@ import (
 	"github.com/mholt/acmez/v3"
 	"github.com/mholt/acmez/v3/acme"
 
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 // certificateIndex indexes certificates and ACME challenges by host.

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 // setCertificates serves a new certificate for each host, and makes the client trust only those.

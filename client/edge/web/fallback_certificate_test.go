@@ -3,8 +3,8 @@ package web
 import (
 	"testing"
 
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 func TestProxiesConnectWithoutACertificate(t *testing.T) {

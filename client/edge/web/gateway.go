@@ -17,7 +17,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // A route's gateway decides who may enter. The protocol is known as forward auth: the gateway gets a request's headers,

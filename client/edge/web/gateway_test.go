@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"cube/api"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 // withGateway protects web.test/admin with a gateway that belongs to the given job, and admits the cookie "alice".

@@ -21,8 +21,8 @@ import (
 	"cube/api"
 	"cube/client/edge/table"
 	"cube/internal/lib/budget"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 // patience is the wall-clock timeout for every wait.

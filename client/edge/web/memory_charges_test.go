@@ -20,10 +20,10 @@ import (
 	"golang.org/x/net/http2"
 
 	"cube/api"
-	"cube/internal/attack"
 	"cube/internal/lib/budget"
-	"cube/internal/tier"
-	"cube/internal/waittest"
+	"cube/internal/test/attack"
+	"cube/internal/test/tier"
+	"cube/internal/test/waittest"
 )
 
 // newLimitedEdge returns an edge with a budget of the given size.

@@ -8,7 +8,7 @@ import (
 	"cube/api"
 	"cube/client/edge/outcome"
 	"cube/internal/lib/budget"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 // abandonedAfter is how long a visitor must have waited for leaving to count as a failure. Browsers cancel requests

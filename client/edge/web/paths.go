@@ -6,7 +6,7 @@ import (
 
 	"cube/api"
 	"cube/client/edge/pathstats"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 // maxCountedPaths is for all jobs together, and takes up to 16 MB.

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"testing"
 
-	"cube/internal/waittest"
+	"cube/internal/test/waittest"
 )
 
 // waitForInFlight waits until the average number of requests in flight to the service "web" is exactly n.

@@ -19,9 +19,9 @@ import (
 	"testing"
 	"time"
 
-	"cube/internal/lib/model"
-	"cube/internal/tier"
-	"cube/internal/waittest"
+	"cube/internal/model"
+	"cube/internal/test/tier"
+	"cube/internal/test/waittest"
 )
 
 // probesPerSeed is the number of requests that TestRealBackends generates for each backend.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 func openRoute(pattern string) model.IngressRoute { return to("web", api.NewRoute(pattern)) }

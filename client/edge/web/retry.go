@@ -11,7 +11,7 @@ import (
 
 	"cube/api"
 	"cube/client/edge/table"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 const (

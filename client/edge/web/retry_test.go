@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
-	"cube/internal/waittest"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
+	"cube/internal/test/waittest"
 )
 
 // eachProtocol runs a test against instances that speak HTTP/1.1, and again with h2c.

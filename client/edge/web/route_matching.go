@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 
 	"cube/client/edge/pathstats"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // routeIndex finds the route for a request.

@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"cube/api"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
-	"cube/internal/tier"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
+	"cube/internal/test/tier"
 )
 
 func TestMatching(t *testing.T) {

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
-	"cube/internal/waittest"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
+	"cube/internal/test/waittest"
 )
 
 func (e *edge) getRaw(path string) reply {

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/net/http2"
 
-	"cube/internal/waittest"
+	"cube/internal/test/waittest"
 )
 
 func TestHandOverFailsNoRequest(t *testing.T) {

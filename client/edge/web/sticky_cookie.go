@@ -7,7 +7,7 @@ import (
 	"net/http"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // cookieIndex maps the values of a sticky cookie to instances. The values are hashes, so they don't reveal an

@@ -11,9 +11,9 @@ import (
 	"golang.org/x/net/websocket"
 
 	"cube/api"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
-	"cube/internal/waittest"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
+	"cube/internal/test/waittest"
 )
 
 func echoesUpgraded(w http.ResponseWriter, _ *http.Request) {

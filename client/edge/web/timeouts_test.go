@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/net/http2"
 
-	"cube/internal/memnet"
+	"cube/internal/test/memnet"
 )
 
 // inVirtualTime runs a test against an edge whose service has no instances.

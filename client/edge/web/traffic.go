@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"cube/internal/lib/history"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/history"
+	"cube/internal/protocol/rpc"
 )
 
 // traffic counts the responses of each route for the charts. Only an agent can bring new routes, and it also empties

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"testing"
 
-	"cube/internal/lib/history"
+	"cube/internal/protocol/history"
 )
 
 func TestEachResponseIsCountedOnce(t *testing.T) {

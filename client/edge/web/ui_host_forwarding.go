@@ -7,8 +7,8 @@ import (
 	"cube/api"
 	"cube/api/rest"
 	"cube/internal/lib/budget"
-	"cube/internal/lib/model"
 	"cube/internal/lib/share"
+	"cube/internal/model"
 )
 
 // strictTransport is the HSTS header value, which makes browsers use HTTPS for a year. It omits includeSubDomains

@@ -16,7 +16,7 @@ import (
 	"sync"
 
 	"cube/internal/lib/httpio"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 const (

@@ -18,8 +18,8 @@ import (
 	"syscall"
 
 	"cube/api/brief"
-	"cube/internal/lib/model"
 	"cube/internal/lib/priority"
+	"cube/internal/model"
 )
 
 const (

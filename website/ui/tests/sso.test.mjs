@@ -1,4 +1,4 @@
-// Tokens that fail, the passing of time and a change of leader are tested in internal/cubetest/sso_test.go.
+// Tokens that fail, the passing of time and a change of leader are tested in internal/test/cubetest/sso_test.go.
 import assert from 'node:assert/strict';
 import fs from 'node:fs/promises';
 import os from 'node:os';

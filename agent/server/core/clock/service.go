@@ -16,8 +16,8 @@ import (
 	"cube/agent/server/core/replica"
 	"cube/fsm"
 	"cube/internal/lib/backoff"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/rpc"
 )
 
 const (

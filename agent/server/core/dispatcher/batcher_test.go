@@ -12,8 +12,8 @@ import (
 	"cube/agent/server/core/loop/looptest"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 // TestBatcher checks that requests that arrive while a batch is being processed share the next batch.

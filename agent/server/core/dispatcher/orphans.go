@@ -5,7 +5,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 // orphansOf returns the node's instances that a restored state doesn't know, as long as the state keeps track of them.

@@ -6,7 +6,7 @@ import (
 	"cube/agent/server/core/loop/looptest"
 	"cube/agent/server/core/sessions"
 	"cube/api"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 func TestLargeAnswersArePaged(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
-	"cube/internal/lib/session"
+	"cube/internal/protocol/session"
 )
 
 const (

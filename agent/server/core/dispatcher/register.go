@@ -12,10 +12,10 @@ import (
 	"cube/agent/server/core/sessions"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
-	"cube/internal/lib/session"
 	"cube/internal/lib/signal"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
+	"cube/internal/protocol/session"
 )
 
 // NodeIDLength is the number of hexadecimal digits in a node ID.

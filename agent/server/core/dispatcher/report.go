@@ -8,7 +8,7 @@ import (
 	"cube/agent/server/core/replica"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 // deliverTimeout limits how long a leader that answers pings may take to commit reports. It is long, because sending

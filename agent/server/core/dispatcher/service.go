@@ -14,8 +14,8 @@ import (
 	"cube/agent/server/core/replica"
 	"cube/agent/server/core/sessions"
 	"cube/fsm"
-	"cube/internal/lib/rpc"
-	"cube/internal/lib/session"
+	"cube/internal/protocol/rpc"
+	"cube/internal/protocol/session"
 )
 
 // Service serves the nodes that are connected to this server. It is safe for concurrent use.

@@ -6,8 +6,8 @@ import (
 
 	"cube/agent/server/core/sessions"
 	"cube/api"
-	"cube/internal/lib/rpc"
-	"cube/internal/lib/session"
+	"cube/internal/protocol/rpc"
+	"cube/internal/protocol/session"
 )
 
 // reporter returns the loop that reports this server's node sessions to the leader.

@@ -5,7 +5,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 // specCache caches encoded job versions so that every node running a given version receives the same bytes.

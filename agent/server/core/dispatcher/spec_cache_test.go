@@ -7,7 +7,7 @@ import (
 	"cube/agent/server/core/loop/looptest"
 	"cube/agent/server/core/sessions"
 	"cube/api"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 // TestVersionIsEncodedOnce checks that a version is encoded once for all polls.

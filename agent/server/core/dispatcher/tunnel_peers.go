@@ -12,8 +12,8 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/rpc"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 // NodeTransport returns a transport that sends requests over the given node's session with this server. ok is false if

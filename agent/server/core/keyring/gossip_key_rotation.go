@@ -8,8 +8,8 @@ import (
 	"cube/agent/server/core/loop"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/model"
-	"cube/internal/lib/seal"
+	"cube/internal/model"
+	"cube/internal/protocol/seal"
 )
 
 const (

@@ -8,9 +8,9 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/identity"
-	"cube/internal/lib/model"
-	"cube/internal/lib/seal"
+	"cube/internal/model"
+	"cube/internal/protocol/identity"
+	"cube/internal/protocol/seal"
 )
 
 // Keys is the decrypted form of a model.Trust.

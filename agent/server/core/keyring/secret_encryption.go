@@ -7,7 +7,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/seal"
+	"cube/internal/protocol/seal"
 )
 
 // Secrets and sensitive values are encrypted before they enter the Raft log. The label binds each ciphertext to its

@@ -7,7 +7,7 @@ import (
 
 	"cube/agent/server/core/peers"
 	"cube/agent/server/core/replica"
-	"cube/internal/lib/identity"
+	"cube/internal/protocol/identity"
 )
 
 // Service opens the keys in the state, and caches them. It is safe for concurrent use.

@@ -5,7 +5,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/seal"
+	"cube/internal/protocol/seal"
 )
 
 const settingLabel = "setting "

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/address"
-	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
+	"cube/internal/model"
+	"cube/internal/protocol/address"
 )
 
 // Roster tracks the members of the gossip pool. It is safe for concurrent use.

@@ -12,7 +12,7 @@ import (
 	"go.uber.org/goleak"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

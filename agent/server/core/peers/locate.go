@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"cube/internal/lib/identity"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/identity"
 )
 
 // headStart is how long the known address of a server is tried alone.

@@ -12,9 +12,9 @@ import (
 	"cube/agent/server/core/replica"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/identity"
-	"cube/internal/lib/rpc"
-	"cube/internal/lib/session"
+	"cube/internal/protocol/identity"
+	"cube/internal/protocol/rpc"
+	"cube/internal/protocol/session"
 )
 
 // CallTimeout limits calls to other servers that a user is waiting for.

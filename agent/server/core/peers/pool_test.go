@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"cube/agent/server/core/replica"
-	"cube/internal/lib/session"
+	"cube/internal/protocol/session"
 )
 
 // TestRequestsShareOneAttempt checks that all requests to an unreachable server share one attempt to connect. Requests

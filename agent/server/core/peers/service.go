@@ -11,7 +11,7 @@ import (
 	"cube/agent/server/core/members"
 	"cube/agent/server/core/replica"
 	"cube/api"
-	"cube/internal/lib/identity"
+	"cube/internal/protocol/identity"
 )
 
 // Config says how to reach other servers, and when to form a cluster with them.

@@ -18,7 +18,7 @@ import (
 	"cube/agent/server/core/raftnode"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/address"
+	"cube/internal/protocol/address"
 )
 
 // Self identifies this server.

@@ -6,7 +6,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 func TestAbsentFollowsEveryChange(t *testing.T) {

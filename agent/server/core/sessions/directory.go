@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/rpc"
 )
 
 // ServerTimeout is how long a server can go without reporting before the status of its sessions is considered unknown.

@@ -1,6 +1,6 @@
 package sessions
 
-import "cube/internal/lib/rpc"
+import "cube/internal/protocol/rpc"
 
 // SetEdgeVersions records the versions that an edge has acknowledged. Changes are reported to the leader immediately.
 func (r *Registry) SetEdgeVersions(node string, incarnation uint64, versions rpc.EdgeVersions) {

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/rpc"
 )
 
 // Link is a server's connection to a node. The registry never calls it with its lock held, because a session calls the

@@ -6,8 +6,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/rpc"
 )
 
 const (

@@ -3,7 +3,7 @@ package sessions
 import (
 	"time"
 
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 const (

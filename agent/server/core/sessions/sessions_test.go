@@ -13,8 +13,8 @@ import (
 	"go.uber.org/goleak"
 
 	"cube/api"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/rpc"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -10,7 +10,7 @@ import (
 	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // The state stores reasons as codes. The views in this file return copies for API responses, with the codes

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // Nodes are shared by all namespaces. The functions in this file remove the jobs, instances and volumes of other

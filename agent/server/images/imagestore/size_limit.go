@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cube/api"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/share"
+	"cube/internal/protocol/rpc"
 )
 
 const (

@@ -19,7 +19,7 @@ import (
 
 	"cube/api"
 	"cube/internal/lib/ociarchive"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 type rig struct {

@@ -10,9 +10,9 @@ import (
 	"cube/agent/server/core/view"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/identity"
-	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
+	"cube/internal/model"
+	"cube/internal/protocol/identity"
 )
 
 // AcceptMachine implements api.Admissions.

@@ -11,8 +11,8 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
-	"cube/internal/lib/address"
-	"cube/internal/lib/model"
+	"cube/internal/model"
+	"cube/internal/protocol/address"
 )
 
 // JoinTime is how long an accepted machine may take to become a server or a node before that is reported.

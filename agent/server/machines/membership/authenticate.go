@@ -9,9 +9,9 @@ import (
 	"cube/agent/server/core/dispatcher"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/identity"
-	"cube/internal/lib/session"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/identity"
+	"cube/internal/protocol/session"
 )
 
 // memberWait is how long a follower waits to learn about a client that the leader has just accepted.

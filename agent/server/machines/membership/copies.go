@@ -11,11 +11,11 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
-	"cube/internal/lib/address"
-	"cube/internal/lib/generation"
-	"cube/internal/lib/identity"
-	"cube/internal/lib/session"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/address"
+	"cube/internal/protocol/generation"
+	"cube/internal/protocol/identity"
+	"cube/internal/protocol/session"
 )
 
 const (

@@ -12,9 +12,9 @@ import (
 	"cube/agent/server/core/replica"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/identity"
-	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
+	"cube/internal/model"
+	"cube/internal/protocol/identity"
 )
 
 const joinIOTimeout = 5 * time.Second

@@ -14,10 +14,10 @@ import (
 	"cube/agent/server/core/view"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/identity"
-	"cube/internal/lib/model"
-	"cube/internal/lib/session"
 	"cube/internal/lib/signal"
+	"cube/internal/model"
+	"cube/internal/protocol/identity"
+	"cube/internal/protocol/session"
 )
 
 // MemberCheckInterval is how often a server looks for certificates that are due for renewal.

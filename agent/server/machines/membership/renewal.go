@@ -14,8 +14,8 @@ import (
 	"cube/agent/server/core/dispatcher"
 	"cube/agent/server/core/keyring"
 	"cube/api"
-	"cube/internal/lib/identity"
-	"cube/internal/lib/model"
+	"cube/internal/model"
+	"cube/internal/protocol/identity"
 )
 
 // renewTimeout allows time for a client to sync its new certificate to a slow disk.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"cube/agent/server/core/keyring"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 func TestRotationNeedsOneCertificate(t *testing.T) {

@@ -12,12 +12,12 @@ import (
 
 	"cube/agent/server/core/dispatcher"
 	"cube/api"
-	"cube/internal/lib/address"
 	"cube/internal/lib/budget"
-	"cube/internal/lib/generation"
-	"cube/internal/lib/identity"
-	"cube/internal/lib/session"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/address"
+	"cube/internal/protocol/generation"
+	"cube/internal/protocol/identity"
+	"cube/internal/protocol/session"
 )
 
 // These limits keep a compromised node from exhausting a server's memory.

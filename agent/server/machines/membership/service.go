@@ -18,8 +18,8 @@ import (
 	"cube/agent/server/core/replica"
 	"cube/agent/server/images"
 	"cube/api"
-	"cube/internal/lib/generation"
-	"cube/internal/lib/identity"
+	"cube/internal/protocol/generation"
+	"cube/internal/protocol/identity"
 )
 
 // Config says how other machines reach this server.

@@ -8,7 +8,7 @@ import (
 	"cube/agent/server/core/replica"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/identity"
+	"cube/internal/protocol/identity"
 )
 
 // TrustStatus implements api.Admissions. It ignores q.Stale, because only the leader knows which nodes are connected.

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/identity"
-	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
+	"cube/internal/model"
+	"cube/internal/protocol/identity"
 )
 
 const (

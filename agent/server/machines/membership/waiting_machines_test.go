@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 func TestAttackJoinFlood(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 
 	"cube/fsm"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 func (a *attempt) authorize(ctx context.Context, url string) error {

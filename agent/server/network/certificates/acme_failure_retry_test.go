@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"cube/fsm"
-	"cube/internal/lib/seal"
+	"cube/internal/protocol/seal"
 )
 
 func TestWhichFailuresKeepTheOrder(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 	"cube/agent/server/core/loop"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/seal"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/seal"
 )
 
 const (

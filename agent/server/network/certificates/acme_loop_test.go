@@ -8,7 +8,7 @@ import (
 	"cube/agent/server/core/loop"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/seal"
+	"cube/internal/protocol/seal"
 )
 
 // loopWithCertificate returns a loop whose state has a certificate for a.test that is due in 60 days, but no routes.

@@ -14,7 +14,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/seal"
+	"cube/internal/protocol/seal"
 )
 
 // access is what it takes to use a CA. It is zero for the default CA, and if no certificates are ordered.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"cube/fsm"
-	"cube/internal/lib/seal"
+	"cube/internal/protocol/seal"
 )
 
 func TestOnlyChangedAccessIsTried(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"cube/api/brief"
 	"cube/api/reason"
 	"cube/fsm"
-	"cube/internal/lib/seal"
+	"cube/internal/protocol/seal"
 )
 
 // SecretReader returns the current value of a secret.

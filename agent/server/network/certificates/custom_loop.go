@@ -11,8 +11,8 @@ import (
 	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/lib/seal"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/seal"
 )
 
 // CustomLoop is the leader's loop for custom certificates. It picks up new versions of their secrets and warns before

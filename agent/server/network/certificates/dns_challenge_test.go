@@ -11,7 +11,7 @@ import (
 	"cube/agent/server/network/dnszone"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/seal"
+	"cube/internal/protocol/seal"
 )
 
 func TestWhoMayUseADNSProvider(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/rpc"
-	"cube/internal/lib/seal"
+	"cube/internal/protocol/rpc"
+	"cube/internal/protocol/seal"
 )
 
 // EdgeSets builds and caches the certificate sets that a server sends to edges. The zero value is ready to use and is

@@ -27,7 +27,7 @@ import (
 	"cube/agent/server/network/dnszone"
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 const maxAddresses = 8

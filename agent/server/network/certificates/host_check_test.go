@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"cube/api/reason"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 func TestProbeOnlyFollowsRedirectsToTheSameURL(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"fmt"
 
 	"cube/fsm"
-	"cube/internal/lib/seal"
+	"cube/internal/protocol/seal"
 )
 
 // The labels bind each encrypted key to its row.

@@ -8,7 +8,7 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 
 	"cube/fsm"
-	"cube/internal/lib/seal"
+	"cube/internal/protocol/seal"
 )
 
 const day = 24 * time.Hour

@@ -7,8 +7,8 @@ import (
 	"cube/agent/server/core/keyring"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/rpc"
-	"cube/internal/lib/seal"
+	"cube/internal/protocol/rpc"
+	"cube/internal/protocol/seal"
 )
 
 // routePasswords returns the value of rpc.CertificateSet.Passwords.

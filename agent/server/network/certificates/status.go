@@ -8,7 +8,7 @@ import (
 	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/lib/seal"
+	"cube/internal/protocol/seal"
 )
 
 // Status describes a host's certificate. hasEdge indicates whether any live edge may serve HTTPS.

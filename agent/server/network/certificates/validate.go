@@ -15,7 +15,7 @@ import (
 	"cube/api"
 	"cube/api/brief"
 	"cube/fsm"
-	"cube/internal/lib/seal"
+	"cube/internal/protocol/seal"
 )
 
 // RSA keys below this range are insecure. Keys above it would let one namespace exhaust the edges' CPU with handshakes.

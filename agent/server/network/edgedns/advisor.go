@@ -14,7 +14,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/lib/address"
+	"cube/internal/protocol/address"
 )
 
 const (

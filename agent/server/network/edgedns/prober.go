@@ -17,8 +17,8 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/lib/address"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/address"
 )
 
 const (

@@ -24,7 +24,7 @@ import (
 	"cube/agent/server/network/dnszone"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/address"
+	"cube/internal/protocol/address"
 )
 
 // Config holds what the loops need to reach the outside.

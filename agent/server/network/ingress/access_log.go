@@ -12,7 +12,7 @@ import (
 
 	"cube/agent/server/core/view"
 	"cube/api"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 const (

@@ -17,8 +17,8 @@ import (
 	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/lib/seal"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/seal"
 )
 
 // ListCertificates implements api.Certificates.

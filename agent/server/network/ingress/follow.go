@@ -10,8 +10,8 @@ import (
 	"cube/agent/server/network/routing"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 // gatherFactor makes a busy server gather new endpoints for up to 300 ms. A quiet one sends them at once.

@@ -9,7 +9,7 @@ import (
 
 	"cube/agent/server/core/dispatcher"
 	"cube/fsm"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // samplesTimeout is short, because the caller asks again.

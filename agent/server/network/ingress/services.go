@@ -11,7 +11,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // ListServices implements api.Routing. The query prefix is matched against job names.

@@ -11,9 +11,9 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
-	"cube/internal/lib/seal"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
+	"cube/internal/protocol/seal"
 )
 
 // edgeKeyLabel is the label used to seal an edge's node ID, which produces model.UIBackend.Key.

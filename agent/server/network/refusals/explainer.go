@@ -11,7 +11,7 @@ import (
 	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // maxSearches is how often one request may look through all jobs or nodes for a suggestion. Further refusals get

@@ -15,8 +15,8 @@ import (
 	"cube/agent/server/core/replica"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"cube/agent/server/core/dispatcher"
 	"cube/agent/server/core/peers"
 	"cube/agent/server/core/replica"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 // Service takes the edges' reports. It is safe for concurrent use.

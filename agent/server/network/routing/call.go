@@ -7,9 +7,9 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 // follower is the state that the cache keeps for a node between calls, so that unchanged names cost almost nothing.

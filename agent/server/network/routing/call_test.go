@@ -8,8 +8,8 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 func TestPacingDelaysChangesButNotNewNames(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"cube/fsm"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // The hashes are deterministic, so these tests don't depend on chance.

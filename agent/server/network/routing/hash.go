@@ -3,7 +3,7 @@ package routing
 import (
 	"encoding/binary"
 
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // mix adds a value to a hash, using the SplitMix64 finalizer. Unlike hash/maphash, it gives the same result on every

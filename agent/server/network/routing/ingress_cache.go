@@ -2,7 +2,7 @@ package routing
 
 import (
 	"cube/fsm"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 type cachedIngress struct {

@@ -4,7 +4,7 @@ import (
 	"net/netip"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // service holds all endpoints of one task, including the starting instances that are only reachable by their slot

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"cube/fsm"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // view tracks a single node's view of a service name. It doesn't store the endpoints, only enough information to detect

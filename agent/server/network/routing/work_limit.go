@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 // Estimates of the CPU time spent on a node's requests. Measuring the actual time would penalize nodes whenever the

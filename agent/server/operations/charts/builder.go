@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/history"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/history"
+	"cube/internal/protocol/rpc"
 )
 
 // source is a node that is asked for its history.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 func TestEdgesAddUpAndSilenceIsNotZero(t *testing.T) {

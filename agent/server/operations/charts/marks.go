@@ -11,7 +11,7 @@ import (
 	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 func (b *builder) mark(at time.Time, kind, task, text string) {

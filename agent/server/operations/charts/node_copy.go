@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"cube/internal/lib/history"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/history"
+	"cube/internal/protocol/rpc"
 )
 
 const (

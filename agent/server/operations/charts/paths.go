@@ -10,9 +10,9 @@ import (
 	"cube/agent/server/core/dispatcher"
 	"cube/agent/server/core/view"
 	"cube/api"
-	"cube/internal/lib/history"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/share"
+	"cube/internal/protocol/history"
+	"cube/internal/protocol/rpc"
 )
 
 // rankedPaths is the length of each list in api.Paths.

@@ -18,9 +18,9 @@ import (
 	"cube/agent/server/core/view"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/history"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/share"
+	"cube/internal/protocol/history"
+	"cube/internal/protocol/rpc"
 )
 
 const (

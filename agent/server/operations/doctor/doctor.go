@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // Facts holds the cluster information that Diagnose uses as input.

@@ -13,7 +13,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/api/wording"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 func now() time.Time { return time.Date(2030, 1, 1, 12, 0, 0, 0, time.UTC) }

@@ -6,7 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // engines returns the nodes whose container engine has responded.

@@ -3,7 +3,7 @@ package doctor
 import (
 	"slices"
 
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // maxBehind is how many log entries a server may lag behind the leader. A busy cluster writes this many in a few

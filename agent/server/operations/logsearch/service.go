@@ -17,9 +17,9 @@ import (
 	"cube/api"
 	"cube/api/logmerge"
 	"cube/fsm"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/share"
 	"cube/internal/lib/sysmem"
+	"cube/internal/protocol/rpc"
 )
 
 const (

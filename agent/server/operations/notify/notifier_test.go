@@ -15,7 +15,7 @@ import (
 	"cube/agent/server/core/loop"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/memnet"
+	"cube/internal/test/memnet"
 )
 
 // soleLeader is a leader without Raft, with a webhook server at 10.0.0.2.

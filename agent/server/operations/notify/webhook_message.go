@@ -11,7 +11,7 @@ import (
 	"cube/api/brief"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // message is the body of a webhook request. Slack and Mattermost display Text, and Discord displays Content. They

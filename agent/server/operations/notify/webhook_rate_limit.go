@@ -8,7 +8,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // rateWindow is the period of the limits on events, which keep a busy day from flooding a chat channel. The first

@@ -9,7 +9,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // detectionLag is how much later Cube may notice a cause than its consequence. What is older has another cause.

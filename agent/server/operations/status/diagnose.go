@@ -12,8 +12,8 @@ import (
 	"cube/api"
 	"cube/api/brief"
 	"cube/fsm"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 // Diagnose implements api.StatusReader. Without a leader, it only checks the nodes that are connected to this server.

@@ -14,8 +14,8 @@ import (
 
 	"cube/agent/server/operations/doctor"
 	"cube/api"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 // factsNode is a node that only answers Facts. Requests to it pass through the real client and handler.

@@ -10,8 +10,8 @@ import (
 	"cube/agent/server/operations/doctor"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
+	"cube/internal/model"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"cube/agent/server/core/view"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // minSearchPrefix is the shortest ID prefix to search for. Shorter prefixes match too many IDs to be useful.

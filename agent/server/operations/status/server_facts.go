@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // ServerFacts implements rpc.Peer.

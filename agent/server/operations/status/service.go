@@ -15,7 +15,7 @@ import (
 	"cube/agent/server/operations/notify"
 	"cube/agent/server/workloads/scheduling"
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // Reporter is a subsystem that has problems of its own.

@@ -12,8 +12,8 @@ import (
 	"cube/agent/server/operations/notify"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
+	"cube/internal/model"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 	"cube/api"
 	"cube/api/rest"
 	"cube/fsm"
-	"cube/internal/lib/identity"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/identity"
 )
 
 const (

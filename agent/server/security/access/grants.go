@@ -14,8 +14,8 @@ import (
 	"cube/agent/server/core/replica"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/local"
-	"cube/internal/lib/model"
+	"cube/internal/model"
+	"cube/internal/protocol/local"
 )
 
 // Permissions returns the caller's permissions according to this server's state.

@@ -8,7 +8,7 @@ import (
 	"cube/agent/server/core/view"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // HostCheck enforces api.CapHost for what belongs to a single job: host volumes, ports and routes. It also applies

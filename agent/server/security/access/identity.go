@@ -7,7 +7,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/identity"
+	"cube/internal/protocol/identity"
 )
 
 // Identity is a person or pipeline that a provider has identified.

@@ -6,7 +6,7 @@ import (
 	"cube/agent/server/core/replica"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/identity"
+	"cube/internal/protocol/identity"
 )
 
 // InviteUser implements api.Tokens.

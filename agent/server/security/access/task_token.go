@@ -16,9 +16,9 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/lib/identity"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/identity"
+	"cube/internal/protocol/rpc"
 )
 
 // A task's token is derived from the cluster's keys and the allocation, so it needs no row. Each use looks up whether

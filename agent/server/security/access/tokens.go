@@ -11,7 +11,7 @@ import (
 	"cube/agent/server/core/replica"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/identity"
+	"cube/internal/protocol/identity"
 )
 
 // minTokenIDPrefix keeps a mistyped name, such as "db", from matching another token's ID.

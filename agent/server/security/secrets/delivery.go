@@ -8,9 +8,9 @@ import (
 	"cube/agent/server/core/keyring"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
-	"cube/internal/lib/seal"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
+	"cube/internal/protocol/seal"
 )
 
 // AllocationSecrets implements rpc.Dispatcher. Any server that has a leader can respond from its local state.

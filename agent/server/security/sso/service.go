@@ -22,7 +22,7 @@ import (
 	"cube/agent/server/security/access"
 	"cube/api"
 	"cube/api/brief"
-	"cube/internal/lib/identity"
+	"cube/internal/protocol/identity"
 )
 
 const (

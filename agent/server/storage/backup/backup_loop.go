@@ -12,8 +12,8 @@ import (
 	"cube/agent/server/images"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/seal"
 	"cube/internal/lib/signal"
+	"cube/internal/protocol/seal"
 )
 
 // retryDelay is the delay before retrying a failed backup. If the store is unreachable, each attempt ends with the

@@ -9,7 +9,7 @@ import (
 
 	"cube/agent/server/core/replica"
 	"cube/api"
-	"cube/internal/lib/seal"
+	"cube/internal/protocol/seal"
 )
 
 // ListBackups implements api.Backups.

@@ -12,8 +12,8 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
-	"cube/internal/lib/seal"
 	"cube/internal/lib/stall"
+	"cube/internal/protocol/seal"
 )
 
 // The timeouts only count time without progress, which the stores report.

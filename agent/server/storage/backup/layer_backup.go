@@ -12,8 +12,8 @@ import (
 
 	"cube/agent/server/images"
 	"cube/fsm"
-	"cube/internal/lib/seal"
 	"cube/internal/lib/share"
+	"cube/internal/protocol/seal"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 
 	"cube/agent/server/images"
 	"cube/internal/lib/ociarchive"
-	"cube/internal/lib/seal"
+	"cube/internal/protocol/seal"
 )
 
 // partSize is the number of a layer's bytes in each of its files. It is part of the format. A part is encrypted as a

@@ -16,7 +16,7 @@ import (
 	"cube/api"
 	"cube/api/brief"
 	"cube/fsm"
-	"cube/internal/lib/seal"
+	"cube/internal/protocol/seal"
 )
 
 // restoreLayers copies the layers that a snapshot's jobs use to this server. It goes on if a layer is lost.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"cube/api"
-	"cube/internal/lib/seal"
+	"cube/internal/protocol/seal"
 )
 
 func TestLatestAcrossStores(t *testing.T) {

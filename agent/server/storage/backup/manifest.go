@@ -8,7 +8,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/seal"
+	"cube/internal/protocol/seal"
 )
 
 const maxManifest = 4 << 20 // bytes; enough for maxLayers

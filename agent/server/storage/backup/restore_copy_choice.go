@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"cube/api"
-	"cube/internal/lib/seal"
+	"cube/internal/protocol/seal"
 )
 
 // fetch returns the snapshot of the named backup from the first store that has an intact copy. The error is an

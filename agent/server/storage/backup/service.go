@@ -18,7 +18,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/lib/seal"
+	"cube/internal/protocol/seal"
 )
 
 // Service implements api.Backups, and runs a Loop for each target while this server leads. It is safe for concurrent

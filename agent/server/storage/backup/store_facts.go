@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // factsTimeout is well below the time that the doctor gives a server.

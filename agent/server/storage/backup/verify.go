@@ -11,7 +11,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/seal"
+	"cube/internal/protocol/seal"
 )
 
 // sizeSlack is the number of bytes to read beyond a file's expected size, so that an oversized file gets a more

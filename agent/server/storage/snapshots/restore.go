@@ -18,7 +18,7 @@ import (
 	"cube/api"
 	"cube/api/brief"
 	"cube/fsm"
-	"cube/internal/lib/seal"
+	"cube/internal/protocol/seal"
 )
 
 // MaxSize is the size of the largest snapshot that can be restored, in bytes. It is ten times what the largest

@@ -12,7 +12,7 @@ import (
 	"cube/api"
 	"cube/api/brief"
 	"cube/fsm"
-	"cube/internal/lib/seal"
+	"cube/internal/protocol/seal"
 )
 
 // lostTrustVersions is added to the trust version when log entries may have been lost. Members could hold credentials

@@ -18,11 +18,11 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/backoff"
-	"cube/internal/lib/model"
 	"cube/internal/lib/pgwal"
 	"cube/internal/lib/share"
 	"cube/internal/lib/signal"
 	"cube/internal/lib/stall"
+	"cube/internal/model"
 )
 
 const (

@@ -14,8 +14,8 @@ import (
 	"cube/api"
 	"cube/internal/lib/background"
 	"cube/internal/lib/pgwal"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/stall"
+	"cube/internal/protocol/rpc"
 )
 
 // moment formats a time so that -at takes it.

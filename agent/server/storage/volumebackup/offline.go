@@ -8,7 +8,7 @@ import (
 
 	"cube/agent/server/storage/backup"
 	"cube/api"
-	"cube/internal/lib/seal"
+	"cube/internal/protocol/seal"
 )
 
 // ReadOffline is like Service.ReadVolumeBackup, but needs no cluster: only the stores, the recovery key and restic. It

@@ -20,10 +20,10 @@ import (
 	"cube/api/wording"
 	"cube/fsm"
 	"cube/fsm/launch"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/share"
 	"cube/internal/lib/signal"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 const (

@@ -18,8 +18,8 @@ import (
 	"cube/agent/server/storage/backup"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 // RestoreVolume implements api.VolumeBackups. It only starts the move, which package volumes carries out.

@@ -16,8 +16,8 @@ import (
 	"cube/api/brief"
 	"cube/fsm"
 	"cube/internal/lib/restic"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/stall"
+	"cube/internal/protocol/rpc"
 )
 
 // run is one turn of work on a volume in a store. Nothing else writes to its repositories meanwhile.

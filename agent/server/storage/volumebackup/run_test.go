@@ -17,7 +17,7 @@ import (
 
 	"cube/api"
 	"cube/internal/lib/restic"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 // dump runs a backup that keeps one. Its node stores the content, and then lets report change the result.

@@ -7,7 +7,7 @@ import (
 	"cube/agent/server/core/view"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // source is a volume that a task wants to have backed up.

@@ -17,8 +17,8 @@ import (
 	"cube/agent/server/storage/backup"
 	"cube/api"
 	"cube/internal/lib/restic"
-	"cube/internal/lib/rpc"
-	"cube/internal/lib/seal"
+	"cube/internal/protocol/rpc"
+	"cube/internal/protocol/seal"
 )
 
 const (

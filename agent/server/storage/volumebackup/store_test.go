@@ -17,9 +17,9 @@ import (
 	"cube/agent/server/storage/backup"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/seal"
 	"cube/internal/lib/signal"
 	"cube/internal/lib/stall"
+	"cube/internal/protocol/seal"
 )
 
 func equal[T comparable](t *testing.T, what string, got, want T) {

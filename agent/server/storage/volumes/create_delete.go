@@ -10,9 +10,9 @@ import (
 	"cube/agent/server/core/replica"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 // registerWait is how long to wait for a node to register a change to its volumes. Connected nodes do so immediately;

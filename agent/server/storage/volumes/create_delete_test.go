@@ -11,8 +11,8 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 	"cube/scheduler"
 )
 

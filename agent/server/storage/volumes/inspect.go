@@ -13,8 +13,8 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/lib/address"
-	"cube/internal/lib/model"
+	"cube/internal/model"
+	"cube/internal/protocol/address"
 )
 
 // probeTimeout is how long a machine has to answer a connection attempt. It allows for two lost packets.

@@ -11,9 +11,9 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/fsm"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 const (

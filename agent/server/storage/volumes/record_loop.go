@@ -8,7 +8,7 @@ import (
 	"cube/agent/server/core/loop"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // recordLoop tells nodes whose their copies are, and which have been replaced. If only the servers knew, a restore of

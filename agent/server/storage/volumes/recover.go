@@ -13,7 +13,7 @@ import (
 	"cube/api"
 	"cube/api/brief"
 	"cube/fsm"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // spareCopy is data that no instance uses: a copy in a node's trash, or a node's volume.

@@ -10,8 +10,8 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/lib/model"
 	"cube/internal/lib/seed"
+	"cube/internal/model"
 )
 
 // seedTimeout limits a question about a seed. The node may have to read as much as the seed has.

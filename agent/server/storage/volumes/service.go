@@ -11,8 +11,8 @@ import (
 	"cube/agent/server/core/members"
 	"cube/agent/server/core/replica"
 	"cube/api"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 // Service implements api.Volumes. It is safe for concurrent use.

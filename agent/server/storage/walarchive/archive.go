@@ -17,8 +17,8 @@ import (
 
 	"cube/agent/server/storage/backup"
 	"cube/internal/lib/pgwal"
-	"cube/internal/lib/seal"
 	"cube/internal/lib/stall"
+	"cube/internal/protocol/seal"
 )
 
 const (

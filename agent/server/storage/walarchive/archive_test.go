@@ -13,7 +13,7 @@ import (
 
 	"cube/agent/server/storage/backup"
 	"cube/internal/lib/pgwal"
-	"cube/internal/lib/seal"
+	"cube/internal/protocol/seal"
 )
 
 func must[T any](value T, err error) T {

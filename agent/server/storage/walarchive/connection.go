@@ -19,8 +19,8 @@ import (
 	"cube/api"
 	"cube/api/attach"
 	"cube/api/brief"
-	"cube/internal/lib/model"
 	"cube/internal/lib/stall"
+	"cube/internal/model"
 )
 
 // maxAnswer is how many bytes a database may send for one command, or in one message. It belongs to a tenant.

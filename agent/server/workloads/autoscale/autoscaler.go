@@ -12,8 +12,8 @@ import (
 	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 const (

@@ -16,8 +16,8 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/fsm/deployment"
-	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
+	"cube/internal/model"
+	"cube/internal/protocol/rpc"
 )
 
 // autoscaleRig runs an Autoscaler for a task that starts with 4 instances and has a CPU target of 60%. The instances

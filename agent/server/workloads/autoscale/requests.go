@@ -6,7 +6,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 // edgeReadings contains the request counters of all queried edges, keyed by node ID and service name. An edge's entry

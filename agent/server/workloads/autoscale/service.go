@@ -11,7 +11,7 @@ import (
 	"cube/agent/server/core/dispatcher"
 	"cube/agent/server/core/replica"
 	"cube/api"
-	"cube/internal/lib/rpc"
+	"cube/internal/protocol/rpc"
 )
 
 // Service runs an Autoscaler while this server leads. It is safe for concurrent use.

@@ -7,7 +7,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // claims is what a job needs of the things that a whole machine shares.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 const choosePort = "Publish another port"

@@ -16,7 +16,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 	"cube/jobspec"
 	"cube/scheduler"
 )

@@ -13,7 +13,7 @@ import (
 	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // deploymentRig runs Deployments on a state without Raft, one pass at a time.

@@ -14,7 +14,7 @@ import (
 	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // Service implements api.Deployments. It is safe for concurrent use.

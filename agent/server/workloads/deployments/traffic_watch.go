@@ -11,8 +11,8 @@ import (
 	"cube/api/reason"
 	"cube/fsm"
 	"cube/fsm/deployment"
-	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
+	"cube/internal/model"
 	"cube/scheduler/rollout"
 )
 

@@ -11,8 +11,8 @@ import (
 	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
+	"cube/internal/model"
 )
 
 const (

@@ -16,7 +16,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // testJournal returns an empty journal. Limits that are zero use the defaults.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // keptPerNamespace is the number of events that a namespace keeps, however many the others cause.

@@ -9,7 +9,7 @@ import (
 	"cube/fsm"
 	"cube/fsm/launch"
 	"cube/fsm/timeline"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // Timeline returns a job's events, oldest first. For periodic and parameterized jobs, it includes their launches and

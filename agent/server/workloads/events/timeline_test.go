@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"cube/fsm/timeline"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // TestCausesComeFirst checks the order of the timeline after each event of a rolling update.

@@ -11,7 +11,7 @@ import (
 	"cube/agent/server/core/view"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // ListAllocations implements api.Allocations. The query prefix is matched against allocation IDs.

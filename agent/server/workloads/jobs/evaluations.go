@@ -11,7 +11,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 func newest(all []*api.Evaluation) *api.Evaluation {

@@ -5,7 +5,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // maxFailureLines is enough for a stack trace.

@@ -13,7 +13,7 @@ import (
 	"cube/agent/server/core/view"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // readJob is like read, for a query about one job and its instances.

@@ -5,7 +5,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // absentNodes returns a function that reports whether the leader has no connection to a node.

@@ -18,7 +18,7 @@ import (
 	"cube/api/wording"
 	"cube/fsm"
 	order "cube/fsm/launch"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -9,7 +9,7 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // ProgressTimeout is how long nothing must happen before failing instances fail their version. It gives the scheduler

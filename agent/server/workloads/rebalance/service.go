@@ -9,7 +9,7 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/fsm/balance"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 	"cube/scheduler"
 )
 

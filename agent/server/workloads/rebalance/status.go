@@ -5,7 +5,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // Status reports the progress of the latest rebalance.

@@ -8,7 +8,7 @@ import (
 	"cube/agent/server/workloads/retention"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 	"cube/scheduler"
 )
 

@@ -12,7 +12,7 @@ import (
 	"cube/agent/server/core/loop/looptest"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 	"cube/scheduler"
 )
 

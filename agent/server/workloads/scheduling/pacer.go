@@ -6,7 +6,7 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/backoff"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 const (

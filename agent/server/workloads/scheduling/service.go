@@ -12,8 +12,8 @@ import (
 	"cube/agent/server/core/replica"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/model"
 	"cube/internal/lib/sysmem"
+	"cube/internal/model"
 	"cube/scheduler"
 )
 

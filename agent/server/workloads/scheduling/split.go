@@ -2,7 +2,7 @@ package scheduling
 
 import (
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 )
 
 // TestSplit checks that the parts of a plan contain the same changes as the plan. No part may be too large or separate

@@ -27,7 +27,7 @@ function findChromium() {
 
 async function launch() {
   return chromium.launch({
-    executablePath: await program('./internal/nonetlink'),
+    executablePath: await program('./internal/test/nonetlink'),
     env: { ...process.env, PROGRAM: findChromium() },
     args: ['--disable-gpu', '--disable-quic'],
   });

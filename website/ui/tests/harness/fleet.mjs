@@ -1,4 +1,4 @@
-// Simulated nodes from internal/bench/fleet. They are real clients, but their driver only pretends to run containers.
+// Simulated nodes from internal/tools/bench/fleet. They are real clients, but their driver only pretends to run containers.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { eventually, patience } from './cluster.mjs';
@@ -11,7 +11,7 @@ import { program } from './programs.mjs';
  */
 export async function addSimulatedNodes(cluster, count, options = {}) {
   const { first = 0, classes = 1, datacenter = '', CPU = 4000, Memory = 8192, Disk = 100_000 } = options;
-  const bench = await program('./internal/bench');
+  const bench = await program('./internal/tools/bench');
   const ready = (await cluster.api('/v1/status')).Nodes.Ready;
   const peers = await cluster.api('/v1/operator/raft/peers');
   const { Invitation } = await cluster.api('/v1/trust/invitations', { Count: count });

@@ -8,7 +8,7 @@ export const repository = path.resolve(import.meta.dirname, '../../../..');
 
 const built = new Map();
 
-/** Builds a package such as ./internal/bench and returns the path of its executable. */
+/** Builds a package such as ./internal/tools/bench and returns the path of its executable. */
 export function program(pkg) {
   if (!built.has(pkg)) built.set(pkg, build(pkg));
   return built.get(pkg);
@@ -27,9 +27,9 @@ async function build(pkg) {
   return output;
 }
 
-/** Loads the test image from internal/hello into Docker and returns its name. */
+/** Loads the test image from internal/test/hello into Docker and returns its name. */
 export async function helloImage(tag = 'cube/hello:1') {
-  await exec(await program('./internal/hello/image'), ['-tag', tag], { cwd: repository });
+  await exec(await program('./internal/test/hello/image'), ['-tag', tag], { cwd: repository });
   return tag;
 }
 

@@ -10,7 +10,7 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/fsm/deployment"
-	"cube/internal/lib/model"
+	"cube/internal/model"
 	"cube/scheduler"
 )
 

@@ -1,0 +1,265 @@
+// Package generation tells a machine from a copy of its disk, which has the same keys.
+//
+// Each member counts up a number on its disk, and reports it to the servers with its address. It writes first, so its
+// disk is never behind what a server has heard, not even after a power cut. A snapshot keeps the number that it was
+// made with. So a machine at another address with a lower number is a copy. See DESIGN.md in package identity.
+package generation
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"cube/internal/lib/atomicfile"
+	"cube/internal/lib/signal"
+	"cube/internal/protocol/identity"
+)
+
+const (
+	// Interval is how long a generation lasts in a small cluster. A younger copy only shows while the original runs.
+	Interval = 5 * time.Second
+
+	counterFile = "generation.json"
+	// takeOverFile is empty, so that an agent can read it whichever user has made it.
+	takeOverFile = "take-over"
+	// UnconfirmedFile exists while an agent waits for a server to confirm its new address.
+	UnconfirmedFile = "unconfirmed"
+
+	// moveStep puts a machine that has moved ahead of the disk that it may have left behind. That disk can hold one
+	// generation that no server has heard of.
+	moveStep = 2
+	// takeOverStep is more than an original can count in centuries.
+	takeOverStep = 1 << 32
+)
+
+// Record says where a member runs, and how far it has counted.
+type Record struct {
+	Address    netip.Addr
+	Generation uint64
+}
+
+// Machine is where a member's disk is in use.
+type Machine struct {
+	Address netip.Addr
+	// Hardware is the firmware's ID of the machine, which no snapshot of a disk carries along. It is "" if unknown.
+	Hardware string
+}
+
+// KeyOf returns the name under which a member is recorded. A TLS handshake proves it, so servers need no state for it.
+func KeyOf(p identity.Peer) string { return identity.ServerID(p.PublicKey) }
+
+// Saved is what a member keeps in its directory.
+type Saved struct {
+	Key string
+	Record
+	Hardware string  `json:",omitempty"` // see Machine
+	Original *Record `json:",omitempty"` // set on a copy, until a person decides
+}
+
+// Load reads a directory's file. A missing or damaged one is empty, and the servers' next answer repairs it.
+func Load(dir string) (s Saved) {
+	if data, _ := os.ReadFile(filepath.Join(dir, counterFile)); json.Unmarshal(data, &s) != nil {
+		return Saved{}
+	}
+	return s
+}
+
+// RequestTakeOver leaves a person's decision for the agent that uses the directory. See Counter.TakeOver.
+func RequestTakeOver(dir string) error {
+	return atomicfile.Write(filepath.Join(dir, takeOverFile), nil)
+}
+
+// Counter is one member's generation. Claim and Note are safe for concurrent use, and never wait for the disk. All
+// other methods belong to one goroutine.
+type Counter struct {
+	// Due is notified by a refusal, and by the first answer that records the member. Both should reach the disk at
+	// once, the second so that a snapshot from before a restart is older.
+	Due signal.Broadcast
+
+	dir     string
+	machine Machine
+	noSync  bool
+
+	mu        sync.Mutex
+	saved     Saved
+	heard     bool // a server has recorded the saved generation
+	everHeard bool
+	floor     uint64  // the highest generation that a server has for this address
+	original  *Record // from a server's refusal
+}
+
+// Open returns the counter of the member with that key, which now runs on the given machine. It writes nothing.
+// With noSync, no write waits for the disk, which is only safe in tests.
+func Open(dir, key string, m Machine, noSync bool) *Counter {
+	saved := Load(dir)
+	if saved.Key != key {
+		saved = Saved{Key: key}
+	}
+	c := &Counter{dir: dir, machine: m, noSync: noSync, saved: saved, original: saved.Original}
+	if c.original != nil && c.original.Address == m.Address { // The machine's own address had only come up late.
+		c.original = nil
+	}
+	return c
+}
+
+// Claim returns what the member tells the servers.
+func (c *Counter) Claim() Record {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return Record{Address: c.machine.Address, Generation: c.saved.Generation}
+}
+
+// Note takes a server's answer to a claim. It counts from the next Save or Advance.
+func (c *Counter) Note(a Answer) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch a.Status {
+	case Copy:
+		c.original = &a.Known
+		c.Due.Notify()
+	case Recorded:
+		if !c.everHeard {
+			c.Due.Notify()
+		}
+		c.everHeard = true
+		c.heard = true
+		c.floor = max(c.floor, a.Known.Generation)
+	}
+}
+
+// Original returns the machine of which this one is a copy, or nil.
+func (c *Counter) Original() *Record {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.original
+}
+
+// Former returns the address at which the directory was last used. It is zero if that is the current one, or unknown.
+func (c *Counter) Former() netip.Addr {
+	if c.saved.Address == c.machine.Address {
+		return netip.Addr{}
+	}
+	return c.saved.Address
+}
+
+// OnOtherHardware reports whether the directory is known to come from another physical or virtual machine.
+func (c *Counter) OnOtherHardware() bool {
+	known := c.saved.Hardware != "" && c.machine.Hardware != ""
+	return known && c.saved.Hardware != c.machine.Hardware
+}
+
+// Save writes the address and the servers' refusal, if those are news to the disk.
+func (c *Counter) Save() error {
+	original := c.Original()
+	if c.saved.Address == c.machine.Address && sameMachine(c.saved.Original, original) {
+		return nil
+	}
+	if c.saved.Original == nil {
+		_ = os.Remove(filepath.Join(c.dir, takeOverFile)) // If there is one, it was about an earlier identity.
+	}
+	return c.write(c.saved.Generation, original)
+}
+
+func sameMachine(a, b *Record) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	return a.Address == b.Address
+}
+
+// Advance starts the next generation, once a server has recorded the current one. So a machine that is cut off can't
+// overtake one that is not.
+func (c *Counter) Advance() error {
+	c.mu.Lock()
+	heard, next := c.heard, max(c.saved.Generation, c.floor)+1
+	c.heard = false
+	c.mu.Unlock()
+	if original := c.Original(); heard && original == nil {
+		return c.write(next, nil)
+	}
+	return c.Save()
+}
+
+// Move records that the servers have no objection to the new address.
+func (c *Counter) Move() error { return c.write(c.saved.Generation+moveStep, nil) }
+
+// AwaitConfirmation allows RequestTakeOver although the machine is not known to be a copy, until done is called.
+func (c *Counter) AwaitConfirmation() (done func()) {
+	file := filepath.Join(c.dir, UnconfirmedFile)
+	_ = os.Remove(filepath.Join(c.dir, takeOverFile)) // If there is one, it was about something else.
+	_ = os.WriteFile(file, nil, 0o600)                // Without it, the machine can only wait.
+	return func() { _ = os.Remove(file) }
+}
+
+// TakeOverRequested reports whether RequestTakeOver was called for the directory.
+func (c *Counter) TakeOverRequested() bool {
+	_, err := os.Stat(filepath.Join(c.dir, takeOverFile))
+	return err == nil
+}
+
+// TakeOver makes this machine newer than its original, which the servers will then take for the copy.
+func (c *Counter) TakeOver() error {
+	generation := c.saved.Generation
+	if original := c.Original(); original != nil {
+		generation = max(generation, original.Generation)
+	}
+	if err := c.write(generation+takeOverStep, nil); err != nil {
+		return err
+	}
+	c.mu.Lock()
+	c.original = nil
+	c.mu.Unlock()
+	if err := os.Remove(filepath.Join(c.dir, takeOverFile)); !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// write only changes the claim once the disk has it.
+func (c *Counter) write(generation uint64, original *Record) error {
+	next := Saved{Key: c.saved.Key, Record: Record{Address: c.machine.Address, Generation: generation},
+		Hardware: c.machine.Hardware, Original: original}
+	path := filepath.Join(c.dir, counterFile)
+	// A full disk must not stop the count, or a snapshot of it would be as new as the machine.
+	if err := writeJSON(path, next, c.noSync); err != nil && overwriteJSON(path, next) != nil {
+		return err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.saved = next
+	return nil
+}
+
+func writeJSON(path string, v any, noSync bool) error {
+	data, err := json.Marshal(v)
+	if err != nil {
+		return err
+	}
+	if !noSync {
+		return atomicfile.Write(path, data)
+	}
+	return atomicfile.Replace(path, filepath.Dir(path), func(f *os.File) error {
+		_, err := f.Write(data)
+		return err
+	})
+}
+
+// overwriteJSON needs no free block. It writes a single sector, which a disk does entirely or not at all.
+func overwriteJSON(path string, v any) error {
+	const sector = 512
+	data, err := json.Marshal(v)
+	if err != nil {
+		return err
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(f, "%-*s", sector, data)
+	return errors.Join(err, f.Sync(), f.Close())
+}

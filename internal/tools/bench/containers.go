@@ -1,0 +1,71 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"time"
+
+	"cube/internal/tools/bench/containers"
+)
+
+// measureContainers compares Cube with plain Docker, and with Nomad if it is on the PATH.
+func measureContainers(ctx context.Context, args []string) error {
+	f := flag.NewFlagSet("containers", flag.ContinueOnError)
+	var o options
+	cfg := containers.Config{Progress: progress()}
+	f.StringVar(&o.json, "json", "", "also write the result to this file")
+	f.StringVar(&cfg.Cube, "cube", "bin/cube", "binary to measure")
+	f.IntVar(&cfg.Instances, "instances", 60, "containers to start")
+	f.DurationVar(&cfg.Timeout, "timeout", 6*time.Minute, "maximum duration for each system before the run fails")
+	if err := f.Parse(args); err != nil {
+		return err
+	}
+	if cfg.Instances < 3 {
+		return errors.New("-instances must be at least 3, one for each machine")
+	}
+	r, err := containers.Run(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	return o.publish(r)
+}
+
+// measureCompose compares Cube with Docker Compose.
+func measureCompose(ctx context.Context, args []string) error {
+	f := flag.NewFlagSet("compose", flag.ContinueOnError)
+	var o options
+	cfg := containers.Config{Progress: progress(), Instances: 10}
+	f.StringVar(&o.json, "json", "", "also write the result to this file")
+	f.StringVar(&cfg.Cube, "cube", "bin/cube", "binary to measure")
+	f.DurationVar(&cfg.Timeout, "timeout", 10*time.Minute, "maximum duration before the run fails")
+	compose := f.String("compose", ".ci/compose", "program that runs Docker Compose")
+	if err := f.Parse(args); err != nil {
+		return err
+	}
+	r, err := containers.Compose(ctx, cfg, *compose)
+	if err != nil {
+		return err
+	}
+	return o.publish(r)
+}
+
+// measurePostgres measures the cost of continuous backups.
+func measurePostgres(ctx context.Context, args []string) error {
+	f := flag.NewFlagSet("postgres", flag.ContinueOnError)
+	var o options
+	cfg := containers.Config{Progress: progress()}
+	f.StringVar(&o.json, "json", "", "also write the result to this file")
+	f.StringVar(&cfg.Cube, "cube", "bin/cube", "binary to measure")
+	f.IntVar(&cfg.Instances, "databases", 20, "databases for the leader's figures")
+	f.DurationVar(&cfg.Timeout, "timeout", 40*time.Minute, "maximum duration before the run fails")
+	image := f.String("image", "cube/postgres:1", "image of PostgreSQL")
+	if err := f.Parse(args); err != nil {
+		return err
+	}
+	r, err := containers.Postgres(ctx, cfg, *image)
+	if err != nil {
+		return err
+	}
+	return o.publish(r)
+}
