@@ -106,7 +106,8 @@ func New(cfg config.Config, w io.Writer) (_ *Agent, err error) {
 	if cfg.Announce == nil {
 		a.cfg.Announce = func(message string) { a.logger.Warn(message) }
 	}
-	if err = a.open(); err == nil {
+	err = a.open()
+	if err == nil {
 		err = a.openTunnel() // comes last, so that a failed start leaves no interface behind
 	}
 	if err != nil {

@@ -50,7 +50,8 @@ func measureHost(ctx context.Context, q model.HostQuery) model.HostFacts {
 		f.MemoryMount = diskspace.MountPoint(q.DataDir)
 	}
 	var err error
-	if f.SyncTime, err = probeWrites(q.DataDir, q.Sync); err != nil {
+	f.SyncTime, err = probeWrites(q.DataDir, q.Sync)
+	if err != nil {
 		f.WriteError = err.Error()
 	}
 	f.Files = openFiles()

@@ -82,7 +82,8 @@ func (a *Agent) joinAsClient(ctx context.Context) error {
 		if a.server != nil {
 			return a.joinOwnServer(ctx)
 		}
-		if servers = append(a.discoverServers(ctx), servers...); len(servers) == 0 {
+		servers = append(a.discoverServers(ctx), servers...)
+		if len(servers) == 0 {
 			return join.ErrWaiting
 		}
 		return j.Join(ctx, servers)
@@ -187,7 +188,8 @@ func (a *Agent) loadJoinSecrets() (err error) {
 		return nil
 	}
 	if a.cfg.Invitation == nil && a.cfg.InviteFile != "" {
-		if a.cfg.Invitation, err = config.ReadInvitation(a.cfg.InviteFile); err != nil {
+		a.cfg.Invitation, err = config.ReadInvitation(a.cfg.InviteFile)
+		if err != nil {
 			return err
 		}
 	}

@@ -20,7 +20,8 @@ func (a *Agent) listen() (err error) {
 		return err
 	}
 	var moved bool
-	if a.http, moved, err = listen(a.cfg.Network, host, port, allowFallback); err != nil {
+	a.http, moved, err = listen(a.cfg.Network, host, port, allowFallback)
+	if err != nil {
 		return err
 	}
 	if moved {
@@ -29,7 +30,8 @@ func (a *Agent) listen() (err error) {
 				a.http.Addr()))
 	}
 	if a.cfg.Server.Enabled {
-		if a.rpc, moved, err = listen(a.cfg.Network, a.cfg.Bind, config.DefaultRPCPort, allowFallback); err != nil {
+		a.rpc, moved, err = listen(a.cfg.Network, a.cfg.Bind, config.DefaultRPCPort, allowFallback)
+		if err != nil {
 			return err
 		}
 		if moved {
@@ -123,7 +125,8 @@ func gossipPort(n config.Network, host string, allowFallback bool) (port int, mo
 	}
 	for range 1000 { // The limit is far higher than the number of agents that would run on one machine.
 		port += 10 // Step by 10 to skip the ports used by other agents on this machine.
-		if err = n.CheckGossipPort(net.JoinHostPort(host, strconv.Itoa(port))); err == nil {
+		err = n.CheckGossipPort(net.JoinHostPort(host, strconv.Itoa(port)))
+		if err == nil {
 			return port, true, nil
 		}
 	}

@@ -22,7 +22,8 @@ import (
 func Recover(dataDir string) (string, error) {
 	if dataDir == "" {
 		var err error
-		if dataDir, err = config.DefaultDataDir(); err != nil {
+		dataDir, err = config.DefaultDataDir()
+		if err != nil {
 			return "", err
 		}
 	}

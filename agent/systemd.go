@@ -65,7 +65,8 @@ func (a *Agent) statusLine() string {
 		}
 		return "Waiting for a server"
 	}
-	switch _, self, known := a.server.Replica.LeaderInfo(); {
+	_, self, known := a.server.Replica.LeaderInfo()
+	switch {
 	case self:
 		return "Running as the leader"
 	case known:

@@ -75,7 +75,8 @@ func FindInstallation(ctx context.Context, dataDir string) (*Installation, error
 		id, _ := os.ReadFile(i.path("client", file))
 		i.NodeID = cmp.Or(i.NodeID, strings.TrimSpace(string(id)))
 	}
-	if i.Client = i.NodeID != ""; !i.Server && !i.Client {
+	i.Client = i.NodeID != ""
+	if !i.Server && !i.Client {
 		return nil, fmt.Errorf("found no agent in %s. If it runs as root, use sudo. If it has another directory, set -data-dir", i.DataDir)
 	}
 	i.ServerPID = lockHolder(i.path("server", "lock"))
@@ -169,7 +170,8 @@ func (i *Installation) findClientObjects(ctx context.Context) {
 		i.Docker, err = d.Footprint(ctx)
 		return err
 	})
-	if i.noDocker = err != nil && !i.mayHaveDocker(); err != nil && !i.noDocker {
+	i.noDocker = err != nil && !i.mayHaveDocker()
+	if err != nil && !i.noDocker {
 		i.DockerProblem = err.Error()
 	}
 }

@@ -146,7 +146,8 @@ func OnePerSlot(allocs []*Allocation, version uint64) []*Allocation {
 	index := map[SlotKey]int{}
 	var out []*Allocation
 	for _, a := range allocs {
-		switch i, seen := index[a.SlotKey()]; {
+		i, seen := index[a.SlotKey()]
+		switch {
 		case !seen:
 			index[a.SlotKey()] = len(out)
 			out = append(out, a)

@@ -172,7 +172,8 @@ func (a Artifact) Check() error {
 }
 
 func (a Artifact) checkURL() error {
-	switch u, err := url.Parse(a.Source); {
+	u, err := url.Parse(a.Source)
+	switch {
 	case err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Hostname() == "":
 		return errorAt("source", "source must be a local path, or a valid http:// or https:// URL")
 	case u.User != nil:

@@ -135,7 +135,8 @@ func canonicalizeConstraints(list []Constraint) {
 // bareAttribute strips the enclosing ${} from an attribute name.
 func bareAttribute(s string) string {
 	if inner, ok := strings.CutPrefix(s, "${"); ok {
-		if inner, ok = strings.CutSuffix(inner, "}"); ok {
+		inner, ok = strings.CutSuffix(inner, "}")
+		if ok {
 			return strings.TrimSpace(inner)
 		}
 	}

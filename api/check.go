@@ -239,7 +239,8 @@ func (c *Check) validateRequest() error {
 		return errorAt("method", "invalid HTTP method %.40q", c.Method)
 	}
 	for _, name := range sortedKeys(c.Headers) {
-		switch value := c.Headers[name]; {
+		value := c.Headers[name]
+		switch {
 		case !isHTTPToken(name):
 			return errorAt("headers", "headers: invalid header name %.80q", name)
 		case len(value) > maxText || !printable(value):

@@ -376,7 +376,8 @@ func keyOf(v reflect.Value) string {
 
 // formatValue formats v using task file syntax. It returns "" if v is unset.
 func formatValue(block, field string, v reflect.Value) string {
-	if v = reflect.Indirect(v); !v.IsValid() {
+	v = reflect.Indirect(v)
+	if !v.IsValid() {
 		return ""
 	}
 	switch w := v.Interface().(type) {

@@ -18,7 +18,8 @@ func diffSettingsBlock(block string, a, b reflect.Value) *Diff {
 	d := &Diff{Block: block, Kind: settingsDiffKind(a, b)}
 	for i := range a.NumField() {
 		x, y := a.Field(i), b.Field(i)
-		switch name, kind, _ := strings.Cut(a.Type().Field(i).Tag.Get("hcl"), ","); {
+		name, kind, _ := strings.Cut(a.Type().Field(i).Tag.Get("hcl"), ",")
+		switch {
 		case kind == "label":
 			d.Name = max(x.String(), y.String()) // They are equal, or one is empty.
 		case kind == "block":

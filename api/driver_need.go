@@ -34,7 +34,8 @@ func DriverNeedOf(namespace string, t *Task) DriverNeed {
 	if TraitsOf(t.Driver).Program || need.Host {
 		need.Namespace = namespace
 	}
-	switch runtime := RuntimeOf(t.Config); {
+	runtime := RuntimeOf(t.Config)
+	switch {
 	case runtime != "":
 		need.Attribute, need.Value = AttributeRuntimes, runtime
 	case t.Driver == DriverJava && JavaOptionsOf(t.Config).Version != 0:
@@ -54,7 +55,8 @@ func RuntimeOf(config map[string]any) string {
 // Lacks returns why the node can't meet the need now, or "" if it can.
 func (need DriverNeed) Lacks(n *Node) Reason {
 	d, enabled := n.Drivers[need.Driver]
-	switch usable := d.Detected && d.Healthy; {
+	usable := d.Detected && d.Healthy
+	switch {
 	case !usable && d.Reason != "":
 		return reason.Text.New(brief.Text(d.Reason, maxNodeText))
 	case !enabled && TraitsOf(need.Driver).Program:

@@ -206,7 +206,8 @@ func tooMany(key, what string, limit, got int) error {
 const year = 365 * 24 * time.Hour
 
 func formatLimit(value any) string {
-	switch d, isDuration := value.(time.Duration); {
+	d, isDuration := value.(time.Duration)
+	switch {
 	case isDuration && d == year:
 		return "1 year"
 	case isDuration:

@@ -76,7 +76,8 @@ func (e *Expose) validate(t *Task) error {
 
 func (e *Expose) validateNumber(t *Task) error {
 	port, _ := t.Port(e.Port)
-	switch n := e.Listen; {
+	n := e.Listen
+	switch {
 	case n < 1 || n > 65535:
 		return errorAt("", "port must be between 1 and 65535, got %d", n)
 	case (n == 80 || n == 443) && !port.UDP():

@@ -111,7 +111,8 @@ func (t *Task) HostAccess() []string {
 
 // HostUse says through what the task can use the node's own files or credentials, or returns "" if it can't.
 func (t *Task) HostUse() string {
-	switch settings := t.HostAccess(); {
+	settings := t.HostAccess()
+	switch {
 	case TraitsOf(t.Driver).HostFiles:
 		return "the " + t.Driver + " driver"
 	case t.Metadata:

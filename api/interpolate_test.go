@@ -38,7 +38,8 @@ func TestUnknownVariablesAreInvalid(t *testing.T) {
 		"meta": {env("${CUBE_META_size}"), "unknown variable ${CUBE_META_size}"},
 		"disk": {env("${CUBE_ALLOC_DIR}"), "unknown variable ${CUBE_ALLOC_DIR}"},
 	} {
-		switch err := job(c.change).Validate(); {
+		err := job(c.change).Validate()
+		switch {
 		case c.want == "" && err != nil:
 			t.Errorf("%s: %v", name, err)
 		case c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)):

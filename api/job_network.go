@@ -55,7 +55,8 @@ func (j *Job) validateNetworkOwner(t *Task) error {
 	refuse := func(format string, args ...any) error { return in("config", errorAt("network_mode", format, args...)) }
 	inPart := func(p TaskPart) bool { return strings.HasPrefix(NetworkModeOf(p.Config), modeTask) }
 	name := t.NetworkOwner()
-	switch owner := j.Task(name); {
+	owner := j.Task(name)
+	switch {
 	case slices.ContainsFunc(t.Parts, inPart):
 		return errorAt("", "only the task's own network_mode can name another task, which also covers its hooks")
 	case name == "":
@@ -162,7 +163,8 @@ func (j *Job) validateTogether() error {
 			err = j.validateLocalPorts(t)
 		}
 		for i := 0; err == nil && i < len(t.Networks); i++ {
-			if err = t.validateNetwork(j, i); err == nil {
+			err = t.validateNetwork(j, i)
+			if err == nil {
 				err = seen.add(t, t.Networks[i])
 			}
 			err = in(fmt.Sprintf("network %.80q", t.Networks[i].Name), err)
@@ -212,7 +214,8 @@ func (c *networkClaims) add(t *Task, n JobNetwork) error {
 	if other, ok := c.settings[n.Name]; ok && !sameJSON(other, n.Settings()) {
 		return errorAt("", "another task has different settings for this network")
 	}
-	if c.settings[n.Name] = n.Settings(); len(c.settings) > maxJobNetworks {
+	c.settings[n.Name] = n.Settings()
+	if len(c.settings) > maxJobNetworks {
 		return tooMany("", "networks", maxJobNetworks, len(c.settings))
 	}
 	for _, name := range sortedKeys(c.settings) {
@@ -220,7 +223,8 @@ func (c *networkClaims) add(t *Task, n JobNetwork) error {
 			return errorAt("", "its subnets overlap those of network %q", name)
 		}
 	}
-	if c.aliases += len(n.Aliases); c.aliases > maxJobAliases {
+	c.aliases += len(n.Aliases)
+	if c.aliases > maxJobAliases {
 		return tooMany("aliases", "aliases in the job", maxJobAliases, c.aliases)
 	}
 	for _, address := range n.Addresses {
@@ -293,7 +297,8 @@ func (n JobNetwork) checkSubnets() error {
 	versions := map[bool]bool{}
 	for _, text := range n.Subnets {
 		subnet, _ := netip.ParsePrefix(text)
-		switch first := subnet.Addr(); {
+		first := subnet.Addr()
+		switch {
 		case !first.IsGlobalUnicast() || first.Is4In6() || subnet.Bits() < 8 || subnet.Bits() > first.BitLen()-2:
 			return errorAt("subnets", "invalid subnet %.80q: use a network such as 10.42.0.0/24", text)
 		case versions[first.Is4()]:

@@ -77,7 +77,8 @@ func (j *Job) IsArray() bool {
 
 // endedStatus returns the status of a job that has done all that it will do, or "" for any other.
 func (s *JobSummary) endedStatus(j *Job, live int, open bool) string {
-	switch c := &s.Counts; {
+	c := &s.Counts
+	switch {
 	case j.Type.Completes() && c.Complete == s.Desired &&
 		(s.Desired > 0 || (live == 0 && !open)): // a job with a count of 0 is also complete
 		return JobComplete

@@ -115,7 +115,8 @@ func (a *NodeAccess) AllowsHost(namespace string) bool {
 // LacksVolume returns a non-empty reason if the node does not have the volume, the job may not use it, or the access
 // mode is not allowed. It ignores whether the volume is in use. A volume that the node would create counts as present.
 func (n *Node) LacksVolume(j *Job, r *VolumeRequest) Reason {
-	switch v := n.Volume(r.Source); {
+	v := n.Volume(r.Source)
+	switch {
 	case slices.Contains(n.MovingVolumes, r.Source):
 		return reason.VolumeMoving.New(r.Source)
 	case slices.Contains(n.SpareCopies, r.Source):

@@ -93,7 +93,8 @@ func (j *Job) HasRoutes() bool {
 
 // validateIn checks what depends on the kind of task.
 func (p Port) validateIn(t *Task) error {
-	switch mode := NetworkModeOf(t.Config); {
+	mode := NetworkModeOf(t.Config)
+	switch {
 	case mode == ModeNone:
 		return errorAt("", `a task with network_mode = "none" cannot have ports`)
 	case mode == ModeHost && (p.Address != "" || (p.Public != nil && !*p.Public)):

@@ -94,7 +94,8 @@ func (j *Job) RehearsalJob(t *Task, o *RehearsalOrder) *Job {
 	c.Metadata = false
 	c.KillSignal = "SIGKILL" // Its data is of no further use.
 	c.Update.MinHealthyTime = t.Update.MinHealthyTime
-	if c.Checks = slices.Clone(t.Checks); len(c.Checks) == 0 {
+	c.Checks = slices.Clone(t.Checks)
+	if len(c.Checks) == 0 {
 		c.Checks = t.DefaultChecks(j.Type)
 	}
 	for i := range c.Checks {

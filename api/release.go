@@ -91,7 +91,8 @@ func (t *Task) validateRelease(kind JobType) error {
 		return outOfRange("timeout", time.Second, maxTimeout, r.Timeout)
 	}
 	for _, name := range r.Volumes {
-		switch i := slices.IndexFunc(t.Mounts(), func(v VolumeRequest) bool { return v.Name == name }); {
+		i := slices.IndexFunc(t.Mounts(), func(v VolumeRequest) bool { return v.Name == name })
+		switch {
 		case i < 0:
 			return errorAt("volumes", "volumes: the task does not define volume %.80q", name)
 		case t.Mounts()[i].Reads():

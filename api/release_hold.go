@@ -130,7 +130,8 @@ func withEarlierSteps(steps []ReleaseHold, j *Job, submitted []*Job, versions fu
 	steps = slices.Clip(steps)
 	for _, v := range versions(j.Name) {
 		for _, h := range v.Holds {
-			if h.Task = ""; h.StepJob != j.Name && !slices.Contains(steps, h) && exists(h) {
+			h.Task = ""
+			if h.StepJob != j.Name && !slices.Contains(steps, h) && exists(h) {
 				steps = append(steps, h)
 			}
 		}

@@ -46,7 +46,8 @@ func TestInvalidReschedule(t *testing.T) {
 	}
 	j := validJob()
 	j.Tasks[0].Reschedule = DefaultReschedule(JobService)
-	if j.Canonicalize(); j.Tasks[0].Reschedule != (Reschedule{}) {
+	j.Canonicalize()
+	if j.Tasks[0].Reschedule != (Reschedule{}) {
 		t.Error("the default policy is not omitted")
 	}
 	j.Tasks[0].Reschedule = Reschedule{

@@ -73,7 +73,8 @@ func (t *Task) validateSandbox() error {
 }
 
 func (t *Task) validateJava() error {
-	switch o := JavaOptionsOf(t.Config); {
+	o := JavaOptionsOf(t.Config)
+	switch {
 	case o.Jar == "" && o.Class == "":
 		return errorAt("config", `the java driver requires a jar or a class, as in config { jar = "app.jar" }`)
 	case o.Version < 0 || o.Version == 1:

@@ -103,7 +103,8 @@ func (j *Job) KeepCounts(current *Job) *Job {
 		}
 		lowest, highest := t.Scale.Bounds()
 		task := *t
-		if task.Count = min(max(current.Task(t.Name).Count, lowest), highest); task.Count == t.Count {
+		task.Count = min(max(current.Task(t.Name).Count, lowest), highest)
+		if task.Count == t.Count {
 			continue
 		}
 		if kept == j {

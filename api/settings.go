@@ -198,7 +198,8 @@ func (s NetworkSettings) Parse() (n Network, err error) {
 	if s.Range == "" {
 		return n, nil
 	}
-	if n.Range, err = netip.ParsePrefix(s.Range); err != nil {
+	n.Range, err = netip.ParsePrefix(s.Range)
+	if err != nil {
 		return n, Errorf(CodeInvalid, "range must be a network such as 10.200.0.0/15, got %.40q", s.Range)
 	}
 	err = n.Complete()

@@ -44,7 +44,8 @@ func (n *Node) SharedDirectory(name string) *SharedDirectory {
 
 // LacksSharedDirectory returns why the node can't give the job one of its Task.SharedMounts, or "" if it can.
 func (n *Node) LacksSharedDirectory(j *Job, r *VolumeRequest) Reason {
-	switch d := n.SharedDirectory(r.Source); {
+	d := n.SharedDirectory(r.Source)
+	switch {
 	case d == nil:
 		return reason.SharedMissing.New(r.Source)
 	case !d.Namespaces.Allows(j.Namespace()) || j.NoHost:

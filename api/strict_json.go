@@ -14,7 +14,8 @@ func DecodeJSON(b []byte, v any) error {
 	if err := d.Decode(v); err != nil {
 		return err
 	}
-	switch _, err := d.Token(); {
+	_, err := d.Token()
+	switch {
 	case errors.Is(err, io.EOF):
 		return nil
 	case err != nil:

@@ -116,7 +116,8 @@ func (t *Task) CheckTemplate(f Template, others []Template) error {
 		return err
 	}
 	modes := []string{ChangeRestart, ChangeSignal, ChangeNoop}
-	switch signal := canonicalSignal(f.ChangeSignal); {
+	signal := canonicalSignal(f.ChangeSignal)
+	switch {
 	case len(f.Data) > maxValue:
 		return errorAt("data", "data must be at most %d bytes", maxValue)
 	case f.ChangeMode != "" && !slices.Contains(modes, f.ChangeMode):

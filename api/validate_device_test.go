@@ -87,7 +87,8 @@ func TestInvalidDevices(t *testing.T) {
 	for i := range 17 {
 		j.Tasks[0].Devices = append(j.Tasks[0].Devices, DeviceRequest{Type: fmt.Sprintf("x%d", i)})
 	}
-	if j.Canonicalize(); CodeOf(j.Validate()) != CodeInvalid {
+	j.Canonicalize()
+	if CodeOf(j.Validate()) != CodeInvalid {
 		t.Error("accepted 19 types of devices")
 	}
 	j = withDevices()
@@ -126,7 +127,8 @@ func TestDevicesNeedNewInstance(t *testing.T) {
 		if !SameInstance(a.Tasks[0], b.Tasks[0]) || !SpecEqual(a, b) {
 			t.Fatal("equal device requests need a new instance")
 		}
-		if change(b.Tasks[0]); SameInstance(a.Tasks[0], b.Tasks[0]) || SpecEqual(a, b) {
+		change(b.Tasks[0])
+		if SameInstance(a.Tasks[0], b.Tasks[0]) || SpecEqual(a, b) {
 			t.Errorf("%s: no new instance needed", name)
 		}
 	}
@@ -142,7 +144,8 @@ func TestCheckDevices(t *testing.T) {
 		}
 	}
 	g := fine()
-	if SortDevices(g); g[0].Type != "fuse" || g[1].Model != "A100" || g[1].IDs[0] != "GPU-1" ||
+	SortDevices(g)
+	if g[0].Type != "fuse" || g[1].Model != "A100" || g[1].IDs[0] != "GPU-1" ||
 		CheckDevices(g) != nil || CheckDevices(nil) != nil {
 		t.Errorf("got %+v, %v", g, CheckDevices(g))
 	}

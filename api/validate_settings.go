@@ -209,7 +209,8 @@ func unknownEvent(name string, known []NotifyEvent) error {
 }
 
 func (a ACMESettings) check() error {
-	switch u, err := url.Parse(a.Directory); {
+	u, err := url.Parse(a.Directory)
+	switch {
 	case a.Directory != "" && (err != nil || u.Scheme != "https" || u.Host == ""):
 		return fmt.Errorf(`"directory" must be an https:// URL, got %.120q`, a.Directory)
 	case a.Email != "" && (strings.Count(a.Email, "@") != 1 || strings.ContainsAny(a.Email, " ,:<>")):
@@ -237,7 +238,8 @@ func (a ACMESettings) BindingKey() string {
 }
 
 func (a ACMESettings) checkBinding() error {
-	switch _, err := base64.RawURLEncoding.DecodeString(a.BindingKey()); {
+	_, err := base64.RawURLEncoding.DecodeString(a.BindingKey())
+	switch {
 	case a.EABKeyID == "" && a.EABKey != "":
 		return errors.New("eab_key needs eab_key_id")
 	case a.EABKeyID != "" && a.EABKey.missing():
@@ -307,7 +309,8 @@ func IsProtectedURL(u *url.URL) bool {
 }
 
 func (p OIDCProvider) check(earlier []OIDCProvider) error {
-	switch u, err := url.Parse(p.Issuer); {
+	u, err := url.Parse(p.Issuer)
+	switch {
 	case err != nil || !IsProtectedURL(u) || u.User != nil || strings.ContainsAny(p.Issuer, "?#"):
 		return errors.New("issuer must be an https:// URL, such as https://accounts.google.com")
 	case (p.ClientID == "") == (p.Audience == ""):

@@ -124,7 +124,8 @@ func (r *VolumeRequest) agreesWith(o VolumeRequest) bool {
 }
 
 func (r *VolumeRequest) validateFiles(driver string) error {
-	switch program := TraitsOf(driver).Program; {
+	program := TraitsOf(driver).Program
+	switch {
 	case program && r.Seed != nil:
 		return errorAt("seed", "the %s driver does not support seed", driver)
 	case program && r.Subpath != "":

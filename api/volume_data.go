@@ -34,7 +34,8 @@ func (d *VolumeData) Arguments() string {
 
 // RestoreCommand returns the command that gets the data back from its latest backup, or "" if there is none.
 func (d *VolumeData) RestoreCommand() string {
-	switch b := LastGoodBackup(d.Backups); {
+	b := LastGoodBackup(d.Backups)
+	switch {
 	case b == nil:
 		return ""
 	case b.Dump:
@@ -64,7 +65,8 @@ func RestorePoint(stores []VolumeBackupStatus) (at time.Time, current bool) {
 			at = s.LastGood
 		}
 		if l := s.Log; l != nil && !l.Since.IsZero() {
-			if current = current || l.Until.IsZero(); l.Until.After(at) {
+			current = current || l.Until.IsZero()
+			if l.Until.After(at) {
 				at = l.Until
 			}
 		}

@@ -87,7 +87,8 @@ func TestSameVolume(t *testing.T) {
 		func(v *NodeVolume) { v.Made = &VolumeOrigin{By: "ann", At: at.Add(1)} },
 	} {
 		other := v
-		if change(&other); v.Same(other) || other.Same(v) {
+		change(&other)
+		if v.Same(other) || other.Same(v) {
 			t.Errorf("Same ignores change %d", i)
 		}
 	}

@@ -31,7 +31,8 @@ func (s *session) follow(ctx context.Context) error {
 		case api.CodeOf(err) == api.CodeNoLeader && s.established.Load() && !s.isOnlyServer(s.addr):
 			return err
 		case ctx.Err() == nil:
-			if failures++; failures == 20 {
+			failures++
+			if failures == 20 {
 				s.log.Warn("failed to update routes and service names, retrying", "server", s.addr, "error", err)
 			}
 			next = time.Now().Add(backoff.Delay(followSpacing, followRetry, failures))
@@ -76,7 +77,8 @@ func (s *session) followOnce(ctx context.Context) error {
 		s.cluster.Index = max(s.cluster.Index, u.Index)
 	}
 	if c := u.Certificates; c != nil && c.Denied != s.keysDenied {
-		if s.keysDenied = c.Denied; c.Denied {
+		s.keysDenied = c.Denied
+		if c.Denied {
 			s.log.Warn("this edge is not allowed to serve HTTPS. To allow it, run: cube node edge -allow " +
 				s.c.cfg.Name)
 		}

@@ -41,7 +41,8 @@ func awaitImage[T any](ctx context.Context, s imageSource, image string,
 			l.mu.Lock()
 			r := rpc.ImageRequest{Allocation: s.allocation, Image: image, Index: max(l.cluster.Index, l.pollIndex)}
 			l.mu.Unlock()
-			if answer, err = request(conn, r); !isTemporary(err) {
+			answer, err = request(conn, r)
+			if !isTemporary(err) {
 				return answer, err
 			}
 		}

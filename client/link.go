@@ -284,7 +284,8 @@ func (s *session) shouldLeaveLeader(asked bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
-	switch since := now.Sub(s.lastMove); {
+	since := now.Sub(s.lastMove)
+	switch {
 	case since < backoff.Delay(stableSession, minSession, s.moves):
 		return false
 	case since > 2*minSession:

@@ -33,7 +33,8 @@ func newLogServer(t *testing.T) *logServer {
 	server := httptest.NewServer(s)
 	t.Cleanup(server.Close)
 	var err error
-	if s.target, err = logship.NewTarget("loki+"+server.URL, "", nil); err != nil {
+	s.target, err = logship.NewTarget("loki+"+server.URL, "", nil)
+	if err != nil {
 		t.Fatal(err)
 	}
 	return s

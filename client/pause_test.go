@@ -100,7 +100,8 @@ func TestPause(t *testing.T) {
 		during(1, "agent is stopping", func(context.CancelCauseFunc) { w.down() })
 
 		paused.Store(w.instances()[0].Handle, true)
-		if w.up(); count() > 0 {
+		w.up()
+		if count() > 0 {
 			t.Error("the agent hasn't resumed what a killed agent left paused")
 		}
 	})

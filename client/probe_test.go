@@ -105,7 +105,8 @@ func TestFailedCheckReachesRestartLimit(t *testing.T) {
 				j.Tasks[0].KillTimeout = 5 * time.Second
 			}), 0, api.PortBinding{Label: "http", Host: 20001, To: 80})
 		w.after(50 * time.Second)
-		if w.wantPhase(id, 1, api.PhaseRunning); !strings.Contains(wording.Reason(w.s.status(id).Message),
+		w.wantPhase(id, 1, api.PhaseRunning)
+		if !strings.Contains(wording.Reason(w.s.status(id).Message),
 			"restart limit reached") {
 			t.Errorf("while it is killed: %+v", w.s.status(id))
 		}

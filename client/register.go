@@ -70,7 +70,8 @@ func (s *session) register(ctx context.Context) error {
 	s.mu.Unlock()
 	s.reconnected()
 	if s.c.drivers.Owner().ClusterID == "" {
-		if items, err = s.joinCluster(ctx, resp.ClusterID); err != nil {
+		items, err = s.joinCluster(ctx, resp.ClusterID)
+		if err != nil {
 			return err
 		}
 		// The node has lost its state but still has instances. Register again to find out which of them should keep

@@ -77,7 +77,8 @@ func TestSensitiveCheckWaitsForItsValue(t *testing.T) {
 		}
 		w.alter = func(c *Client) {
 			c.probe = func(_ context.Context, spec *api.Check, _ check.Target) string {
-				if probes.Add(1); spec.Command[1] != "hunter2" {
+				probes.Add(1)
+				if spec.Command[1] != "hunter2" {
 					t.Errorf("the check ran %q", spec.Command)
 				}
 				return ""
@@ -93,7 +94,8 @@ func TestSensitiveCheckWaitsForItsValue(t *testing.T) {
 		probes.Store(0)
 		away.Store(false)
 		w.after(2 * time.Minute)
-		if w.wantPhase(id, 0, api.PhaseRunning); probes.Load() == 0 {
+		w.wantPhase(id, 0, api.PhaseRunning)
+		if probes.Load() == 0 {
 			t.Error("the check did not resume")
 		}
 	})

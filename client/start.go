@@ -90,7 +90,8 @@ func (c *Client) configureStart(r *launch.Request, t *api.Task, p launch.Placeme
 	cfg.DiscardsVolumes = r.Job.IsConsole() || !slices.Contains(t.ImageUsers(), r.Instance.Part)
 	cfg.Volumes = slices.Concat(cfg.Volumes, c.artifactMounts(cfg.Job, t), c.storage.RehearsalMounts(r))
 	if owner := t.NetworkOwner(); owner != "" {
-		if cfg.NetworkOf = r.NetworkOf; cfg.NetworkOf == "" {
+		cfg.NetworkOf = r.NetworkOf
+		if cfg.NetworkOf == "" {
 			return nil, fmt.Errorf("cannot join the network of task %s: it is not running", owner)
 		}
 	}

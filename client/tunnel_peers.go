@@ -37,7 +37,8 @@ func (s *session) followPeers(ctx context.Context) error {
 			err = s.c.cfg.Tunnel.ApplyPeers(u)
 		}
 		if err != nil {
-			if failures++; failures == 20 {
+			failures++
+			if failures == 20 {
 				s.log.Warn("failed to update the tunnel's peers, retrying", "server", s.addr, "error", err)
 			}
 			signal.Pause(ctx, backoff.Delay(followSpacing, 2*time.Second, failures))
@@ -58,7 +59,8 @@ func (c *Client) probePeers(ctx context.Context, peers []netip.Addr) func() ([]n
 	var silent []netip.Addr
 	var small []model.PathMTU
 	var probes sync.WaitGroup
-	if peers = peers[:min(len(peers), api.MaxProbedPeers)]; c.cfg.Tunnel != nil && len(peers) > 0 {
+	peers = peers[:min(len(peers), api.MaxProbedPeers)]
+	if c.cfg.Tunnel != nil && len(peers) > 0 {
 		probes.Go(func() { silent = c.cfg.Tunnel.Probe(ctx, peers) })
 		probes.Go(func() { small = c.cfg.Tunnel.ProbeMTU(ctx, peers) })
 	}

@@ -80,7 +80,8 @@ func (s *session) roleNamespace(flagValue string) string {
 // variable can't select all namespaces.
 func declareGrantNamespace(f *flag.FlagSet, namespace *string, usage string) {
 	f.Func("namespace", usage, func(value string) error {
-		if *namespace = value; value == "" {
+		*namespace = value
+		if value == "" {
 			return errors.New("must not be empty")
 		}
 		return nil

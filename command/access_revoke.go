@@ -38,7 +38,8 @@ $ cube access revoke alice developer -namespace shop`,
 			read.declareData(f)
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
-			if r.Who = args[0]; len(args) > 1 {
+			r.Who = args[0]
+			if len(args) > 1 {
 				r.Role = api.AccessRole(args[1])
 			}
 			if err := read.check(); err != nil {

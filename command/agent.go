@@ -128,7 +128,8 @@ func (s *session) runAgent(ctx context.Context, a *agent.Agent, cfg config.Confi
 		case !errors.Is(err, agent.ErrAddressChanged) && !errors.Is(err, agent.ErrCopy):
 			return failed(err, "running the agent")
 		}
-		if cfg, err = restartConfig(cfg); err != nil {
+		cfg, err = restartConfig(cfg)
+		if err != nil {
 			return failed(err, "reading the configuration")
 		}
 		if check := agent.NewCopyCheck(cfg, log); check != nil {
@@ -136,7 +137,8 @@ func (s *session) runAgent(ctx context.Context, a *agent.Agent, cfg config.Confi
 				return copyCheckError(ctx, err)
 			}
 		}
-		if a, err = agent.New(cfg, log); err != nil {
+		a, err = agent.New(cfg, log)
+		if err != nil {
 			return failed(err, "restarting the agent")
 		}
 		s.banner(a)

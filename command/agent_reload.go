@@ -41,7 +41,8 @@ configuration changes nothing.`,
 			}
 			address := cmp.Or(s.general.address, s.Getenv("CUBE_ADDR"))
 			if pid != 0 {
-				if address, err = agentSocket(pid); err != nil {
+				address, err = agentSocket(pid)
+				if err != nil {
 					return err
 				}
 			}
@@ -66,7 +67,8 @@ configuration changes nothing.`,
 }
 
 func (s *session) printReloadResult(r rest.ReloadResult) {
-	switch unchanged := len(r.Reloaded)+len(r.NeedsRestart) == 0; {
+	unchanged := len(r.Reloaded)+len(r.NeedsRestart) == 0
+	switch {
 	case unchanged && r.NoFiles:
 		s.print(fmt.Sprintf("No changes: %s has no configuration file. It only reads those that its -config flag names\n",
 			printable(r.Agent)))

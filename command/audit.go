@@ -28,7 +28,8 @@ func (o *auditFlags) declare(f *flag.FlagSet) {
 	f.IntVar(&q.Limit, "limit", api.DefaultAuditLimit, "Maximum `number` of entries.")
 	f.Func("after", "Only show entries after this entry `number`. Excludes denied requests.", func(s string) error {
 		n, err := strconv.ParseUint(s, 10, 64)
-		if q.After = &n; err != nil {
+		q.After = &n
+		if err != nil {
 			return fmt.Errorf("must be a non-negative integer")
 		}
 		return nil

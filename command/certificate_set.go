@@ -73,7 +73,8 @@ func (c *certificateSource) request() (r api.CertificateRequest, err error) {
 	case c.ChainSecret != "" && c.KeySecret != "" && c.chainFile+c.keyFile == "":
 		r.CertificateSecrets = c.CertificateSecrets
 	case c.chainFile != "" && c.keyFile != "" && c.ChainSecret+c.KeySecret == "":
-		if r.Chain, err = readPEMFile(c.chainFile); err == nil {
+		r.Chain, err = readPEMFile(c.chainFile)
+		if err == nil {
 			r.Key, err = readPEMFile(c.keyFile)
 		}
 	default:

@@ -130,7 +130,8 @@ func addSchedule(b *block, status *api.JobStatus) {
 	if l != nil && len(l.Children) > 0 {
 		started = l.Children[0].SubmittedAt
 	}
-	switch due := j.Launched; {
+	due := j.Launched
+	switch {
 	case due != nil && due.Note != "" && due.Time.After(started):
 		b.add("Last run", "%s, not started: %s", j.Periodic.Local(due.Time), wording.Reason(due.Note))
 	case !started.IsZero():

@@ -76,7 +76,8 @@ func (u user) comesToShow(text string, args ...string) {
 	u.t.Helper()
 	u.c.Eventually(text, 5*time.Minute, func(context.Context) error {
 		u.fresh()
-		if u.meta.Run(args); !strings.Contains(u.stdout.String(), text) {
+		u.meta.Run(args)
+		if !strings.Contains(u.stdout.String(), text) {
 			time.Sleep(time.Second)
 			return fmt.Errorf("got:\n%s%s", &u.stdout, &u.stderr)
 		}

@@ -68,7 +68,8 @@ func (c *command) Run(args []string) int {
 		ctx, stop = c.meta.Interrupt(ctx)
 		defer stop()
 	}
-	if err = c.run(ctx, s, positional); err == nil {
+	err = c.run(ctx, s, positional)
+	if err == nil {
 		s.updateLoginServers(ctx)
 	} else if strings.HasPrefix(c.name, "volume ") && len(positional) > 0 {
 		err = s.explainShared(ctx, positional[0], err)

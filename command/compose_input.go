@@ -223,7 +223,8 @@ func composeJobName(namespace, project string) string {
 
 // jobIfAny returns nil if there is no such job.
 func jobIfAny(ctx context.Context, cluster api.Cluster, name string) (*api.JobStatus, error) {
-	switch status, _, err := cluster.Job(ctx, name, api.Query{}); {
+	status, _, err := cluster.Job(ctx, name, api.Query{})
+	switch {
 	case err == nil:
 		return status, nil
 	case api.CodeOf(err) != api.CodeNotFound:

@@ -80,7 +80,8 @@ func walkContainer(ctx context.Context, s *session, container, dir string, visit
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	if err = walkArchive(stdout, visit); err != nil {
+	err = walkArchive(stdout, visit)
+	if err != nil {
 		cancel()
 	}
 	if failure := cmd.Wait(); failure != nil && (err == nil || errors.Is(err, io.ErrUnexpectedEOF)) {
@@ -104,7 +105,8 @@ func walkArchive(r io.Reader, visit entryVisitor) error {
 		if err != nil {
 			return err
 		}
-		if h.Name = relative(h.Name); h.Typeflag == tar.TypeLink {
+		h.Name = relative(h.Name)
+		if h.Typeflag == tar.TypeLink {
 			h.Linkname = relative(h.Linkname)
 		}
 		if err := visit(h, archive); err != nil {

@@ -36,7 +36,8 @@ $ cube edge stop -data-dir /var/lib/cube`,
 			if args[0] != "stop" {
 				return fmt.Errorf("unknown command %q. To add an edge node, see 'cube node edge -h'", args[0])
 			}
-			switch running, guarded, err := agent.StopEdge(dataDir); {
+			running, guarded, err := agent.StopEdge(dataDir)
+			switch {
 			case err != nil:
 				return failed(err, "stopping the edge process")
 			case guarded:

@@ -63,7 +63,8 @@ func TestEventsResume(t *testing.T) {
 		var requests []api.EventRequest
 		p := newTerminal(t, onEvents{c, func(_ context.Context, r api.EventRequest,
 			take func(api.EventBatch) error) error {
-			if requests = append(requests, r); r.After != nil {
+			requests = append(requests, r)
+			if r.After != nil {
 				return take(api.EventBatch{Index: 9, Events: c.events[2:]})
 			}
 			if err := take(api.EventBatch{Index: 6, Events: c.events[:2]}); err != nil {

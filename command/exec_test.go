@@ -177,7 +177,8 @@ func TestExecOnATerminal(t *testing.T) {
 		t.Helper()
 		for b := make([]byte, 256); !strings.Contains(screen, want); {
 			n, err := person.Read(b)
-			if screen += string(b[:n]); err != nil {
+			screen += string(b[:n])
+			if err != nil {
 				t.Fatalf("the screen ends (%v) without %q: %q", err, want, screen)
 			}
 		}

@@ -196,7 +196,8 @@ func (d *existingData) find(ctx context.Context) error {
 		if slices.Contains(local, name) {
 			found, err = d.hasEntry(ctx, name, func(h *tar.Header) bool { return h.Typeflag != tar.TypeDir })
 		}
-		switch volume := d.job.OwnVolume(source); {
+		volume := d.job.OwnVolume(source)
+		switch {
 		case err != nil:
 			return err
 		case found:
@@ -247,7 +248,8 @@ func (d *existingData) checkAnonymous(ctx context.Context, c *localContainer, m 
 	found, err := d.hasEntry(ctx, m.Name, func(h *tar.Header) bool {
 		return h.Size > 0 && original[h.Name] != version(h)
 	})
-	switch finding := fmt.Sprintf("Container %s has data in %s", c.name(), m.Destination); {
+	finding := fmt.Sprintf("Container %s has data in %s", c.name(), m.Destination)
+	switch {
 	case found && i >= 0:
 		d.addImport(t.Volumes[i].Source, m.Name, finding)
 	case found:

@@ -82,7 +82,8 @@ func saveFile(path string, body io.Reader) (int64, error) {
 	// Snapshots contain secrets, so keep the new file's mode 0600.
 	var n int64
 	err := atomicfile.Replace(path, filepath.Dir(path), func(f *os.File) (err error) {
-		if n, err = io.Copy(f, body); err != nil {
+		n, err = io.Copy(f, body)
+		if err != nil {
 			return err
 		}
 		return f.Sync()

@@ -159,7 +159,8 @@ func emulate(t *testing.T, written string) []string {
 			for _, d := range up[1] {
 				n = n*10 + int(d-'0')
 			}
-			if row -= n; row < 0 {
+			row -= n
+			if row < 0 {
 				t.Fatalf("the cursor went above the first line")
 			}
 			text = text[len(up[0]):]

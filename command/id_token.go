@@ -73,7 +73,8 @@ func (m *Meta) exchangeIDToken(address, root string) (*api.IssuedToken, error) {
 	defer cancel()
 	r := api.IDTokenExchange{IDToken: strings.TrimSpace(m.Getenv("CUBE_ID_TOKEN"))}
 	if r.IDToken == "" {
-		if r.IDToken, err = m.gitHubIDToken(ctx); err != nil {
+		r.IDToken, err = m.gitHubIDToken(ctx)
+		if err != nil {
 			return nil, fmt.Errorf("failed to get an ID token for CUBE_AUDIENCE: %w", err)
 		}
 	}

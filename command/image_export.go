@@ -163,7 +163,8 @@ func serveToEngine(ctx context.Context, s *session, registry http.Handler) (targ
 
 	pull, cancel := context.WithTimeout(ctx, quickDockerTimeout)
 	defer cancel()
-	if _, _ = runDocker(pull, s, "pull", address+"/cube-export@"+probe); !reached.Load() {
+	_, _ = runDocker(pull, s, "pull", address+"/cube-export@"+probe)
+	if !reached.Load() {
 		return "", errors.New("the engine cannot reach this command on " + address)
 	}
 	return address + "/cube-export:latest", nil

@@ -82,12 +82,14 @@ func pushNamedImage(ctx context.Context, s *session, cluster api.Cluster, source
 		if len(archive.Tags) != 1 {
 			return nil, ref, errors.New("the image has no tag or multiple tags: use -name, such as -name web:7")
 		}
-		if ref, err = parsePushName(withoutRegistry(archive.Tags[0])); err != nil {
+		ref, err = parsePushName(withoutRegistry(archive.Tags[0]))
+		if err != nil {
 			return nil, ref, err
 		}
 	}
 	push := api.ImagePush{Namespace: s.imageNamespace(), Name: ref.Name, Tag: ref.Tag}
-	if push.ImageManifest, err = archive.Manifest(stored); err != nil {
+	push.ImageManifest, err = archive.Manifest(stored)
+	if err != nil {
 		return nil, ref, err
 	}
 	image, err = pushImage(ctx, s, cluster, push, archive, false)

@@ -81,7 +81,8 @@ func walkDirectory(ctx context.Context, dir string, visit entryVisitor) error {
 	defer root.Close()
 	firstNames := map[[2]uint64]string{}
 	return fs.WalkDir(root.FS(), ".", func(name string, entry fs.DirEntry, err error) error {
-		if err = cmp.Or(err, ctx.Err()); err != nil || entry.Type()&fs.ModeSocket != 0 {
+		err = cmp.Or(err, ctx.Err())
+		if err != nil || entry.Type()&fs.ModeSocket != 0 {
 			return err
 		}
 		info, err := root.Lstat(name)
@@ -96,7 +97,8 @@ func walkDirectory(ctx context.Context, dir string, visit entryVisitor) error {
 		if err != nil {
 			return err
 		}
-		if h.Name = name; h.Typeflag != tar.TypeReg {
+		h.Name = name
+		if h.Typeflag != tar.TypeReg {
 			return visit(h, nil)
 		}
 		if inode, linked := sharedInode(info); linked && firstNames[inode] != "" {

@@ -61,7 +61,8 @@ func addPublishedPorts(b *block, status *api.JobStatus) {
 		if a.Phase.Terminal() || len(a.Published) == 0 {
 			continue
 		}
-		if instances[a.Task]++; instances[a.Task] <= maxListedInstances {
+		instances[a.Task]++
+		if instances[a.Task] <= maxListedInstances {
 			for _, p := range a.Published {
 				b.add("Port", "%s", describePublished(a, p))
 			}

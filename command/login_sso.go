@@ -70,7 +70,8 @@ func (s *session) signInWithBrowser(ctx context.Context, cluster api.SSO, o ssoF
 	ctx, cancel := context.WithTimeoutCause(ctx, ssoTimeout, errors.New("timed out waiting for the browser"))
 	defer cancel()
 	if o.provider == "" {
-		if o.provider, err = onlyProvider(ctx, cluster); err != nil {
+		o.provider, err = onlyProvider(ctx, cluster)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -41,7 +41,8 @@ func (s *session) logout(ctx context.Context, args []string, force bool) error {
 	}
 	login := cmp.Or(loginForAddress(logins, s.Getenv("CUBE_ADDR")), &logins[0])
 	if len(args) > 0 {
-		if login = loginForAddress(logins, args[0]); login == nil {
+		login = loginForAddress(logins, args[0])
+		if login == nil {
 			return fmt.Errorf("you are not logged in to %s. You last logged in to %s", args[0], logins[0].Address)
 		}
 	}

@@ -138,7 +138,8 @@ func TestFollowSurvivesInterruptions(t *testing.T) {
 			logs := onLogs{c, func(_ context.Context, _ string, r api.LogRequest) (io.ReadCloser, error) {
 				text := connections[0]
 				last = r
-				if connections = connections[1:]; len(connections) == 0 {
+				connections = connections[1:]
+				if len(connections) == 0 {
 					synctest.Wait() // Nobody may be reading the sample.
 					c.allocs[0].Phase = api.PhaseLost
 					close(lost)

@@ -66,7 +66,8 @@ func listMachines(ctx context.Context, c api.Cluster, onlyServers bool) ([]machi
 		return nil, err
 	}
 	for _, k := range trust.Offline {
-		switch i := slices.IndexFunc(servers, func(p api.RaftPeer) bool { return p.ID == k.ID }); {
+		i := slices.IndexFunc(servers, func(p api.RaftPeer) bool { return p.ID == k.ID })
+		switch {
 		case i >= 0:
 			// A stopped server is removed without a question, and any node can rename it in gossip.
 			servers[i].Name = k.Name
@@ -149,7 +150,8 @@ func chooseMachine(all []machine, text string, force bool) (machine, error) {
 		prefixed = nil
 	}
 	found = append(found, prefixed...)
-	switch stopped := slices.DeleteFunc(slices.Clone(found), machine.running); {
+	stopped := slices.DeleteFunc(slices.Clone(found), machine.running)
+	switch {
 	case !slices.ContainsFunc(found, func(m machine) bool { return m.Server != nil }):
 		return machine{}, nil
 	case len(found) == 1:

@@ -60,7 +60,8 @@ func (m *Meta) Run(args []string) int {
 		args = []string{"-help"}
 	}
 	line := parseCommandLine(commands, args)
-	switch c := commands[line.name]; {
+	c := commands[line.name]
+	switch {
 	case m.Getenv("COMP_LINE") != "": // Ignore the arguments that Bash passes during completion.
 		m.printCompletions(commands)
 	case line.name != "" && c == nil:

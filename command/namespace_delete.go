@@ -91,7 +91,8 @@ func findPreview(all []*api.Namespace, selected, name string) (string, error) {
 			found = append(found, made)
 		}
 	}
-	switch parent, branch := api.SplitPreview(name); {
+	parent, branch := api.SplitPreview(name)
+	switch {
 	case exists && (branch != "" || len(found) == 0):
 		return name, nil
 	case exists && selected == "":
@@ -112,7 +113,8 @@ func awaitDeletion(ctx context.Context, s *session, cluster api.Cluster, name st
 	const patience = 10 * time.Minute // An instance may take minutes to stop.
 	defer s.showWork(ctx, "deleting "+name)()
 	for start := s.Now(); s.Now().Sub(start) < patience && signal.Pause(ctx, time.Second/2); {
-		switch n, _, err := cluster.Namespace(ctx, name, api.Query{}); {
+		n, _, err := cluster.Namespace(ctx, name, api.Query{})
+		switch {
 		case api.CodeOf(err) == api.CodeNotFound, err == nil && (n.Preview == nil || !n.Preview.Deleting):
 			s.print(fmt.Sprintf("Deleted preview %s\n", name))
 			return nil

@@ -173,7 +173,8 @@ func followDrain(ctx context.Context, s *session, cluster api.Cluster, node *api
 		}
 		showDrain(m.screen, status, s.Now(), printed)
 		if advice == "" {
-			if advice = drainAdvice(ctx, cluster, &node.Node, status); advice != "" {
+			advice = drainAdvice(ctx, cluster, &node.Node, status)
+			if advice != "" {
 				m.screen.log(false, advice)
 			}
 		}

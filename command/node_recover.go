@@ -139,7 +139,8 @@ func (r *machineRecovery) find(ctx context.Context, name string) error {
 		}
 		return nil
 	}
-	switch r.machine, err = chooseMachine(all, name, false); {
+	r.machine, err = chooseMachine(all, name, false)
+	switch {
 	case err != nil || r.machine.Server == nil:
 		return cmp.Or(err, noPlan)
 	case r.machine.NodeView != nil: // The user has named its server.
@@ -400,7 +401,8 @@ func (r *machineRecovery) remove(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("its volumes are recovered, but the machine was not removed: %w", err)
 	}
-	if r.plan.Removed = true; !r.read.printsData() {
+	r.plan.Removed = true
+	if !r.read.printsData() {
 		removal.print(r.s, format{}, r.machine)
 		if r.machine.Server != nil {
 			r.s.print("The cluster now has one server fewer. To replace it, run 'cube server invite'. If a pipeline's CUBE_ADDR names it, change that.\n")

@@ -48,7 +48,8 @@ $ cube node remove -only server m3`,
 				"Remove the node even if that causes its instances to start on other nodes.")
 			f.BoolVar(&r.yes, "yes", false, "Do not ask before removing the server of a running machine.")
 			f.Func("only", "Remove only this `role`: client or server.", func(value string) error {
-				if r.only = api.Role(value); r.only != api.RoleClient && r.only != api.RoleServer {
+				r.only = api.Role(value)
+				if r.only != api.RoleClient && r.only != api.RoleServer {
 					return errors.New("must be client or server")
 				}
 				return nil
@@ -94,7 +95,8 @@ func (r *machineRemoval) removeServer(ctx context.Context, s *session, c api.Clu
 	}
 	// The user may have meant a dead machine that has been removed already, and whose replacement has the same name.
 	if m.running() {
-		if err = s.confirm(r.yes, printable("The machine is still running. Remove "+m.describe()+"?")); err != nil {
+		err = s.confirm(r.yes, printable("The machine is still running. Remove "+m.describe()+"?"))
+		if err != nil {
 			err = fmt.Errorf("the machine with %s is still running: %w", m.describe(), err)
 		}
 	}

@@ -100,7 +100,8 @@ func latestPerTopic(events []*api.EventView, n int) []*api.EventView {
 	var kept []*api.EventView
 	seen := map[api.Topic]int{}
 	for _, e := range slices.Backward(events) {
-		if seen[e.Topic]++; seen[e.Topic] <= n {
+		seen[e.Topic]++
+		if seen[e.Topic] <= n {
 			kept = append(kept, e)
 		}
 	}

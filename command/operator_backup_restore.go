@@ -117,12 +117,14 @@ func backupFile(ctx context.Context, s *session, c api.Cluster, path string) res
 		restore: func(confirm func() error, o api.RestoreOptions) (err error) {
 			body := io.NopCloser(s.Stdin)
 			if path != "-" {
-				if body, err = openFile(path); err != nil {
+				body, err = openFile(path)
+				if err != nil {
 					return failed(err, "reading backup file %q", path)
 				}
 			}
 			defer body.Close()
-			if err = confirm(); err == nil {
+			err = confirm()
+			if err == nil {
 				err = uploadSnapshot(ctx, s, c, body, o)
 			}
 			if err != nil {

@@ -22,7 +22,8 @@ func (k *recoveryKeyFlag) read(s *session) (_ *seal.Key, err error) {
 		return nil, errors.New("the recovery key cannot be passed on the command line, where other users can see it. Put the key in a file or in CUBE_RECOVERY_KEY")
 	}
 	if k.file != "" {
-		if text, err = readKeyFile(k.file); err != nil {
+		text, err = readKeyFile(k.file)
+		if err != nil {
 			return nil, err
 		}
 	} else if text == "" {

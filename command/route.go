@@ -48,7 +48,8 @@ route "web.example.com" {
 			func(ctx context.Context, s *session, c api.Cluster, args []string) ([]*api.RouteView, error) {
 				routes, err := queryList(ctx, s, &read, c, api.CapRead, c.ListRoutes)
 				routes = slices.DeleteFunc(routes, func(v *api.RouteView) bool { return !s.inNamespace(v.Job) })
-				if detailed = len(args) > 0; detailed && err == nil {
+				detailed = len(args) > 0
+				if detailed && err == nil {
 					routes, err = matchingRoutes(routes, args[0])
 					for _, v := range routes {
 						if !v.UI {

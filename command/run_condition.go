@@ -72,7 +72,8 @@ func (c *runCondition) check(now time.Time) outcome {
 		return outcome{}
 	}
 	r := &c.status.Readiness
-	switch task := c.scaledTask(); {
+	task := c.scaledTask()
+	switch {
 	case task != nil:
 		return c.outcome(task.State, task.Summary)
 	case c.status.Job.Version > c.version:

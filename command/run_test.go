@@ -140,7 +140,8 @@ func runRetriesWithOneRequestID(u user) {
 	c, codes := u.c.Up(), []api.Code{api.CodeNotLeader, api.CodeUnknown, api.CodeUnavailable, api.CodeNoLeader}
 	var ids []string
 	u.through(onRegister{c, func(ctx context.Context, s api.Submission, w api.WriteMeta) (*api.Registered, error) {
-		if ids = append(ids, w.RequestID); len(ids) <= len(codes) {
+		ids = append(ids, w.RequestID)
+		if len(ids) <= len(codes) {
 			return nil, api.Errorf(codes[len(ids)-1], "not now")
 		}
 		return c.RegisterJobs(ctx, s, w)

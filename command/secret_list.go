@@ -58,7 +58,8 @@ func secretUsers(c *api.Secret) (users []string) {
 		}
 	}
 	for _, job := range sortedKeys(versions) {
-		switch used := versions[job]; {
+		used := versions[job]
+		switch {
 		case len(used) > 1:
 			job += " (uses versions " + strings.Join(used, ", ") + ")"
 		case used[0] != fmt.Sprint(c.Versions[0].Version):

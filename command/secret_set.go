@@ -119,7 +119,8 @@ func changeSecret(ctx context.Context, s *session, o *runFlags, action string,
 		undo = fmt.Sprintf("Version %d is still the current value, so new jobs will use it.\n"+
 			"To undo the change: cube secret revert %s", c.Version, printable(s.hintName(c.Name)))
 	}
-	if err = waitForRun(ctx, s, cluster, o, &c.Registered); errors.Is(err, exitCode(exitNotPlaced)) {
+	err = waitForRun(ctx, s, cluster, o, &c.Registered)
+	if errors.Is(err, exitCode(exitNotPlaced)) {
 		s.print("\n" + undo + "\n")
 	}
 	return err

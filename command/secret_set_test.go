@@ -79,7 +79,8 @@ func TestOtherRestartsAreNotBlamedOnSecret(t *testing.T) {
 			Deployment: &api.DeploymentView{Version: 2, Status: api.DeploymentRunning, CreateIndex: 9}},
 			nil)
 		cache.Restarts++
-		if m.onUpdate(t.Context(), "web"); p.stdout.String() != "" {
+		m.onUpdate(t.Context(), "web")
+		if p.stdout.String() != "" {
 			t.Errorf("false alarm:\n%s", &p.stdout)
 		}
 		reloaded.Restarts++

@@ -42,7 +42,8 @@ func promptSecret(terminal *os.File, out io.Writer, prompt string) ([]byte, erro
 	var line []rune
 	in := bufio.NewReaderSize(terminal, api.MaxSecretSize)
 	for len(line) <= api.MaxSecretSize {
-		switch r, _, err := in.ReadRune(); {
+		r, _, err := in.ReadRune()
+		switch {
 		case err != nil:
 			return nil, err
 		case r == ctrlC || r == ctrlD:

@@ -30,7 +30,8 @@ $ cube service db.shop.cube.internal`,
 		flags: read.declare,
 		run: readAndShow(&read, "listing services",
 			func(ctx context.Context, s *session, c api.Cluster, args []string) ([]*api.ServiceView, error) {
-				if detailed = len(args) > 0; detailed {
+				detailed = len(args) > 0
+				if detailed {
 					found, err := findServices(ctx, s, &read, c, args[0])
 					if err == nil {
 						unchecked.load(ctx, c, found[0].Job)
@@ -78,7 +79,8 @@ func findServices(ctx context.Context, s *session, read *readFlags, c api.Cluste
 	if api.CodeOf(err) == api.CodeNotFound && task == "" {
 		// Tasks in the same job reach each other by task name alone, so accept that form too.
 		task = api.ShortName(job)
-		if job, err = jobOfService(ctx, s, read, c, job); err == nil {
+		job, err = jobOfService(ctx, s, read, c, job)
+		if err == nil {
 			found, err = query(ctx, s, read, ofJob)
 		}
 	}

@@ -111,7 +111,8 @@ func settingsFunction(read func(name string) (string, error)) function.Function 
 			if err != nil {
 				return cty.NilVal, fmt.Errorf("%.200q: %w", name, err)
 			}
-			if value = strings.TrimSpace(value); value == "" {
+			value = strings.TrimSpace(value)
+			if value == "" {
 				return cty.NilVal, fmt.Errorf("%.200q has no value. To keep a stored credential, leave out its key", name)
 			}
 			return cty.StringVal(value), nil

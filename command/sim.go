@@ -118,7 +118,8 @@ func parseSimArgs(ctx context.Context, s *session, variables *variableFlags,
 					api.MaxTaskInstances)
 			}
 			job, task := splitName(arg[:at])
-			if job, err = s.qualify(job); err != nil {
+			job, err = s.qualify(job)
+			if err != nil {
 				return r, err
 			}
 			what.Scale = &api.ScaleAssumption{Job: job, Task: task, Count: count}

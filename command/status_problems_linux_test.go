@@ -91,7 +91,8 @@ func TestStatusShowsAVolumeProblemOnce(t *testing.T) {
 		}
 		u.runs(0, fakeTask("db", dataVolume), "-detach")
 		const problem = "data_db: Volume was emptied"
-		if u.comesToShow(problem, "status"); strings.Count(u.stdout.String(), problem) != 1 {
+		u.comesToShow(problem, "status")
+		if strings.Count(u.stdout.String(), problem) != 1 {
 			u.t.Errorf("the problem is repeated:\n%s", &u.stdout)
 		}
 		u.types(0, "task", "stop", "-purge", "db")

@@ -28,7 +28,8 @@ func (t *targetFlags) declare(f *flag.FlagSet) {
 // nonEmpty keeps an unset shell variable from turning a flag off, which could deploy a branch to production.
 func nonEmpty(to *string) func(string) error {
 	return func(value string) error {
-		if *to = value; value == "" {
+		*to = value
+		if value == "" {
 			return errors.New("the value must not be empty")
 		}
 		return nil
@@ -42,7 +43,8 @@ func (t *targetFlags) submission(ctx context.Context, s *session, v *variableFla
 		return sub, errors.New("-set needs a directory of task files")
 	}
 	if t.preview != "" {
-		if s.general.namespace, err = previewNamespace(s.general.namespace, t.preview); err != nil {
+		s.general.namespace, err = previewNamespace(s.general.namespace, t.preview)
+		if err != nil {
 			return sub, err
 		}
 	}

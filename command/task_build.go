@@ -48,11 +48,13 @@ func buildImages(ctx context.Context, s *session, sub *api.Submission, files *pr
 		return nil, err
 	}
 	defer files.noteLeftOut(s)
-	if images, err = packSeeds(ctx, s, sub, files, file.Jobs, pushTo != nil); err != nil {
+	images, err = packSeeds(ctx, s, sub, files, file.Jobs, pushTo != nil)
+	if err != nil {
 		return images, failed(err, "reading %q", sub.FileName)
 	}
 	artifacts, err := packArtifacts(ctx, s, sub, files, file.Jobs)
-	if images = append(images, artifacts...); err != nil {
+	images = append(images, artifacts...)
+	if err != nil {
 		return images, failed(err, "packing artifacts")
 	}
 	if sub.From != "" {
@@ -214,7 +216,8 @@ func checkPlatform(j *api.Job, b api.Build, built string) error {
 }
 
 func resolvePath(dir, path string) string {
-	if path = filepath.FromSlash(path); filepath.IsAbs(path) {
+	path = filepath.FromSlash(path)
+	if filepath.IsAbs(path) {
 		return path
 	}
 	return filepath.Join(dir, path)

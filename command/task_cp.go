@@ -153,7 +153,8 @@ func (c *fileCopy) run(ctx context.Context, cluster api.Cluster, a *api.Allocati
 func (c *fileCopy) extract(archive io.Reader) error {
 	// A link or a device, such as /dev/stdout, would be replaced.
 	if info, err := os.Lstat(c.local); err == nil && !info.Mode().IsRegular() {
-		if info, err = os.Stat(c.local); err != nil || !info.IsDir() {
+		info, err = os.Stat(c.local)
+		if err != nil || !info.IsDir() {
 			return fmt.Errorf("%s is not a regular file or a directory", c.local)
 		}
 	}

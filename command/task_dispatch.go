@@ -72,7 +72,8 @@ $ cube task dispatch -node gpu-1 -memory 8GiB -wait 5m train`,
 			request := o.request
 			request.Meta = o.meta
 			var err error
-			if request.Payload, err = readPayload(s.Stdin, o.payload); err != nil {
+			request.Payload, err = readPayload(s.Stdin, o.payload)
+			if err != nil {
 				return err
 			}
 			cluster, err := s.cluster()

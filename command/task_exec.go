@@ -210,7 +210,8 @@ func (s *session) exec(ctx context.Context, cluster api.Cluster, a *api.Allocati
 		defer func() { _ = term.Restore(int(stdin.Fd()), before) }()
 	}
 	signals.started.Store(true)
-	if code, err = p.Run(ctx, conn); err == nil && (code < 0 || code > 255) {
+	code, err = p.Run(ctx, conn)
+	if err == nil && (code < 0 || code > 255) {
 		// Exit codes are truncated to 8 bits, so 256 would look like success.
 		return -1, fmt.Errorf("the node reported invalid exit code %d", code)
 	}

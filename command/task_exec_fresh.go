@@ -70,7 +70,8 @@ func (s *session) awaitConsole(ctx context.Context, cluster api.Cluster, name st
 			return nil, api.Errorf(api.CodeConflict, "no node can run the container: %s",
 				explainInOneLine(e.Explanations))
 		}
-		if status, err = read(name, api.Query{Index: index, Wait: time.Second}); err != nil {
+		status, err = read(name, api.Query{Index: index, Wait: time.Second})
+		if err != nil {
 			return nil, err
 		}
 	}

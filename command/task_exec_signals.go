@@ -42,7 +42,8 @@ func relaySignals(parent context.Context, terminal *os.File, tty bool) (ctx cont
 			case n := <-got:
 				switch n {
 				case syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP:
-					if received++; received >= maxSignals || tty || !p.started.Load() {
+					received++
+					if received >= maxSignals || tty || !p.started.Load() {
 						cancel()
 					}
 				}

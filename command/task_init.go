@@ -135,7 +135,8 @@ func inspectBaseImage(ctx context.Context, s *session, image string) convert.Ima
 	out, err := runDocker(ctx, s, inspect...)
 	if err != nil {
 		fmt.Fprintf(s.Stderr, "Pulling %s to read its ports and volumes\n", printable(image))
-		if _, err = runDocker(ctx, s, "pull", "--", image); err == nil {
+		_, err = runDocker(ctx, s, "pull", "--", image)
+		if err == nil {
 			out, err = runDocker(ctx, s, inspect...)
 		}
 	}

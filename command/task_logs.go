@@ -74,7 +74,8 @@ $ cube task logs -alloc 3afe8858`,
 			}
 			job, task := splitName(t.name)
 			if release {
-				if job, err = latestRelease(ctx, cluster, job, task); err != nil {
+				job, err = latestRelease(ctx, cluster, job, task)
+				if err != nil {
 					return failed(err, "reading logs for %q", t.name)
 				}
 			}

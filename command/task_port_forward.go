@@ -172,7 +172,8 @@ func (f *portForwarder) serve(ctx context.Context, listener net.Listener) error 
 func (f *portForwarder) forward(ctx context.Context, conn net.Conn) error {
 	stream, err := f.open(ctx)
 	if err != nil { // The instance may have been replaced.
-		if err = f.choose(ctx); err == nil {
+		err = f.choose(ctx)
+		if err == nil {
 			stream, err = f.open(ctx)
 		}
 	}

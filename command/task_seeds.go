@@ -291,7 +291,8 @@ func (p *seedPacker) copyCommand(task *api.Task, base seed.Listing, name, file, 
 
 // unreadable returns nil if the job can run without the source. A volume must never start without its data.
 func (p *seedPacker) unreadable(source string, err error) error {
-	if source = filepath.ToSlash(source); !strings.Contains(source, "/") {
+	source = filepath.ToSlash(source)
+	if !strings.Contains(source, "/") {
 		source = "./" + source // Otherwise, it would name a Docker volume.
 	}
 	command := "cube volume import " + api.QualifiedName(p.job.Namespace(), p.status.Volume)

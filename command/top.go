@@ -41,7 +41,8 @@ $ cube top -job web`,
 			if err != nil {
 				return err
 			}
-			if o.job, err = s.qualify(o.job); err != nil {
+			o.job, err = s.qualify(o.job)
+			if err != nil {
 				return err
 			}
 			scope, err := o.scope(ctx, cluster)
@@ -116,10 +117,12 @@ func (o *topOptions) scope(ctx context.Context, cluster api.Cluster) (topScope, 
 func topOnce(ctx context.Context, s *session, cluster api.Cluster, o *topOptions, scope topScope) error {
 	var d topData
 	var err error
-	if d.Nodes, _, err = cluster.ListNodes(ctx, api.Query{}); err != nil {
+	d.Nodes, _, err = cluster.ListNodes(ctx, api.Query{})
+	if err != nil {
 		return failed(err, "listing nodes")
 	}
-	if d.Jobs, _, err = cluster.ListJobs(ctx, api.Query{}); err != nil {
+	d.Jobs, _, err = cluster.ListJobs(ctx, api.Query{})
+	if err != nil {
 		return failed(err, "listing jobs")
 	}
 	d.Jobs = s.jobsInNamespace(d.Jobs)
@@ -130,7 +133,8 @@ func topOnce(ctx context.Context, s *session, cluster api.Cluster, o *topOptions
 			q.Jobs = append(q.Jobs, j.Name)
 		}
 	default:
-		if d.Instances, _, err = instancesIn(ctx, cluster, scope, 0); err != nil {
+		d.Instances, _, err = instancesIn(ctx, cluster, scope, 0)
+		if err != nil {
 			return failed(err, "listing instances for %q", scope.job+scope.name)
 		}
 		q = scope.usage()

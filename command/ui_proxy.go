@@ -74,7 +74,8 @@ func (p *uiProxy) run(ctx context.Context, l net.Listener, warnings io.Writer, s
 }
 
 func (p *uiProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	switch host := (&url.URL{Host: r.Host}).Hostname(); {
+	host := (&url.URL{Host: r.Host}).Hostname()
+	switch {
 	case host != "127.0.0.1" && host != "localhost": // Any other host name indicates a DNS rebinding attack.
 		httpio.WriteError(w, api.Errorf(api.CodeForbidden, "host name %.80q is not allowed: use 127.0.0.1", r.Host))
 	case httpio.IsCrossOrigin(r) && !website.FollowsLink(r):

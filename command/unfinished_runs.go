@@ -50,7 +50,8 @@ func (m *monitor) reportEarlierRuns(ctx context.Context, status *api.JobStatus) 
 	}
 	var stopped []string
 	for _, run := range status.Launches.Children {
-		switch job := status.Job; {
+		job := status.Job
+		switch {
 		case run.Stopped && run.ModifyIndex == job.ModifyIndex:
 			m.screen.log(true, fmt.Sprintf("Stopping run %q: it is failing, and it uses an older version", run.Name))
 			stopped = append(stopped, run.Name)

@@ -25,7 +25,8 @@ func TestTerminalIsGuarded(t *testing.T) {
 	out.Reset()
 	_, err := (&readFlags{json: true}).emit(&session{Meta: m}, hostile)
 	var decoded string
-	if err = errors.Join(err, json.Unmarshal([]byte(out.String()), &decoded)); err != nil || decoded != hostile {
+	err = errors.Join(err, json.Unmarshal([]byte(out.String()), &decoded))
+	if err != nil || decoded != hostile {
 		t.Errorf("-json printed %q: %v", out.String(), err)
 	}
 }

@@ -64,7 +64,8 @@ func (v *variableFlags) complete(s *session, sub *api.Submission, name string) (
 	s.warnAboutTokens(sub.FileName, []byte(sub.Source))
 	sub.Namespace = s.general.namespace
 	if strings.Contains(sub.Source, "file") { // Otherwise skip parsing, which is slow for large files.
-		if sub.Files, err = jobspec.ReadFiles(*sub, v.project.reader(sub.FileName)); err != nil {
+		sub.Files, err = jobspec.ReadFiles(*sub, v.project.reader(sub.FileName))
+		if err != nil {
 			return failed(err, "reading %q", name)
 		}
 	}

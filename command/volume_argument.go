@@ -30,7 +30,8 @@ func (s *session) resolveVolume(ctx context.Context, cluster api.Cluster, node, 
 		return "", err
 	}
 	all, _, err := cluster.ListVolumes(ctx, api.Query{Prefix: name})
-	switch names := volumesMeant(all, namespace, name, node); {
+	names := volumesMeant(all, namespace, name, node)
+	switch {
 	case err != nil:
 		return "", err
 	case len(names) == 1:

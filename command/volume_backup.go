@@ -330,7 +330,8 @@ func (o *backupGetFlags) readStore(ctx context.Context, s *session, volume strin
 	}
 	stop := s.showWork(ctx, "reading the store")
 	b, err := s.ReadBackup(ctx, stores, key, name, o.BackupDownload, s.Stdout)
-	if stop(); err == nil && o.Path == "" {
+	stop()
+	if err == nil && o.Path == "" {
 		fmt.Fprintf(s.Stderr, "Wrote the data of %s, from backup %.8s\n", localMoment(s, b.Time), b.ID)
 		printUnusedLog(s, o.VolumeBackupSelector, b)
 	}
@@ -372,7 +373,8 @@ type backupDownload struct {
 }
 
 func (d *backupDownload) copyTo(w io.Writer) (err error) {
-	if d.body, err = d.open(); err != nil {
+	d.body, err = d.open()
+	if err != nil {
 		return err
 	}
 	defer func() { d.body.Close() }()

@@ -91,7 +91,8 @@ func printRehearsal(s *session, r *api.Rehearsal) {
 
 // lastRehearsal returns the age and the result of a volume's last rehearsal.
 func lastRehearsal(f format, v *api.VolumeView) string {
-	switch r := v.Rehearsal; {
+	r := v.Rehearsal
+	switch {
 	case r == nil:
 		return "never"
 	case r.Passed:

@@ -51,7 +51,8 @@ type interruptedBackup struct {
 
 func (b *interruptedBackup) ReadVolumeBackup(ctx context.Context, name string, of api.VolumeBackupSelector,
 	path string) (io.ReadCloser, error) {
-	if b.reads++; b.reads == 1 {
+	b.reads++
+	if b.reads == 1 {
 		return b.truncatedBackup.ReadVolumeBackup(ctx, name, of, path)
 	}
 	return io.NopCloser(strings.NewReader(b.content)), nil

@@ -130,7 +130,8 @@ func (v *volumeImport) upload(ctx context.Context, move *api.VolumeMove) error {
 	}()
 	err := v.pack(ctx, out)
 	out.CloseWithError(err)
-	switch failure := <-sent; {
+	failure := <-sent
+	switch {
 	case err != nil && (ctx.Err() != nil || !errors.Is(err, io.ErrClosedPipe)):
 		return cmp.Or(ctx.Err(), err)
 	case failure != nil && ctx.Err() == nil:

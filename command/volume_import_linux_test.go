@@ -160,7 +160,8 @@ func TestMaskingWriter(t *testing.T) {
 	w := newMaskingWriter(&out, map[string]string{"a": "hunter2", "b": "1"})
 	io.WriteString(w, "#1 RUN login hun")
 	io.WriteString(w, "ter2\nhunter2")
-	if w.flush(); out.String() != "#1 RUN login <sensitive>\n<sensitive>" {
+	w.flush()
+	if out.String() != "#1 RUN login <sensitive>\n<sensitive>" {
 		t.Errorf("got %q", &out)
 	}
 }

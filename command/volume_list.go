@@ -29,7 +29,8 @@ ends with the trash: data that was deleted or replaced.`,
 
 func printVolumes(s *session, f format, all []*api.VolumeView) {
 	defer printTrash(s, f, all)
-	if all = slices.DeleteFunc(slices.Clone(all), (*api.VolumeView).Deleted); len(all) == 0 {
+	all = slices.DeleteFunc(slices.Clone(all), (*api.VolumeView).Deleted)
+	if len(all) == 0 {
 		s.print("No volumes. Cube creates one when you run a task that has a volume block\n")
 		return
 	}

@@ -154,7 +154,8 @@ func followVolumeMove(ctx context.Context, m *monitor, cluster api.Cluster, move
 			return err
 		}
 		index = meta.Index // After an error the index is 0, so the next query returns immediately.
-		if offline = m.reportConnection(offline, err); err != nil {
+		offline = m.reportConnection(offline, err)
+		if err != nil {
 			signal.Pause(ctx, retryPause) // Cancellation is handled by the enclosing loop.
 			continue
 		}

@@ -64,7 +64,8 @@ $ cube volume restore -at "2026-12-28 14:03" db-data`,
 }
 
 func (o *volumeRestoreFlags) restore(ctx context.Context, s *session, c api.Cluster, name string, rest []string) error {
-	if o.Backup = strings.Join(rest, ""); o.Backup == "" && o.At.IsZero() {
+	o.Backup = strings.Join(rest, "")
+	if o.Backup == "" && o.At.IsZero() {
 		return errors.New(`the backup is missing: specify an ID, "latest" or -at`)
 	}
 	noteUnusedLog(ctx, s, c, name, o.VolumeBackupSelector)

@@ -105,7 +105,8 @@ func (t *tables) eachByTask(name string, visit func(allocation) bool) {
 	for next := (slotKey{job: j.handle}); ; {
 		found := false
 		rowtree.Direct(t.allocations.bySlot).Ascend(next, func(k slotKey) bool {
-			if found = k.job == j.handle; found {
+			found = k.job == j.handle
+			if found {
 				tasks = append(tasks, k.task)
 				next.task = k.task + 1
 			}

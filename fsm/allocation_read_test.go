@@ -100,7 +100,8 @@ func TestJobRowsOrder(t *testing.T) {
 
 func first3(s *Snapshot) (out []model.AllocationRow) {
 	for row := range s.JobRows("shop") {
-		if out = append(out, row); len(out) == 3 {
+		out = append(out, row)
+		if len(out) == 3 {
 			break
 		}
 	}

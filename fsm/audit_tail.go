@@ -35,7 +35,8 @@ func (s *state) appendAudit(c *Command, result Result) {
 	e := *c.Audit
 	e.Index = s.index
 	e.At = s.time()
-	switch _, isAccess := c.Body.(*RecordAccess); {
+	_, isAccess := c.Body.(*RecordAccess)
+	switch {
 	case result.Err != nil:
 		e.Result = api.AuditFailed
 		e.Error = api.CodeOf(result.Err)

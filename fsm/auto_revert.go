@@ -139,7 +139,8 @@ func (p *RevertPlan) drop(obstacles map[string]api.Reason, failed *api.Job) {
 	othersGo := own == "" || failed.Replaces == 0 || reason.Has(own, reason.OnlyDatabase, reason.OnlyRestricted)
 	var going []RevertedJob
 	for _, j := range p.Jobs {
-		switch why := obstacles[j.Current.Name]; {
+		why := obstacles[j.Current.Name]
+		switch {
 		case why == "" && othersGo:
 			going = append(going, j)
 		case j.Current != failed:

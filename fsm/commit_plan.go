@@ -170,7 +170,8 @@ func (s *state) finishEvaluation(j *job, old *api.Evaluation, base uint64, p *mo
 	switch {
 	case o.stale || o.rejected > 0:
 		e.Status, e.RejectedIndex = api.EvalPending, s.index
-		if e.Rejections++; o.placed+o.stopped+o.inPlace > 0 {
+		e.Rejections++
+		if o.placed+o.stopped+o.inPlace > 0 {
 			e.Rejections = 0
 		}
 	case s.mayClose(j, old, base, p):

@@ -191,7 +191,8 @@ func (t *tables) persistDeployments(k *snapshotWriter) {
 
 func (s *state) restoreDeployment(r *reader) {
 	d := &model.Deployment{}
-	if r.json(d); r.Err != nil {
+	r.json(d)
+	if r.Err != nil {
 		return
 	}
 	if s.jobs.get(d.Job).current() == nil || s.deployments.Get(d.ID) != nil ||

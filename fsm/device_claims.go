@@ -120,7 +120,8 @@ func (n *nodeRow) adjust(c claim, sign int16) {
 		i = len(n.devices)
 		n.devices = append(n.devices, deviceUse{id: c.device})
 	}
-	if n.devices[i].held += sign * c.share; n.devices[i].held == 0 && i >= numReported(n.node) {
+	n.devices[i].held += sign * c.share
+	if n.devices[i].held == 0 && i >= numReported(n.node) {
 		n.devices = slices.Delete(n.devices, i, i+1)
 	}
 }

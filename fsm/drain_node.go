@@ -154,7 +154,8 @@ type remaining struct {
 func (t *tables) remainingOn(handle uint32, n *api.Node) (left remaining) {
 	for _, a := range t.liveAllocations(handle) {
 		j := t.jobs.get(t.names[a.job])
-		switch v := j.version(uint64(a.version)); {
+		v := j.version(uint64(a.version))
+		switch {
 		case j.everyNode():
 			left.system++
 		case v == nil || !n.KeepsForReboot(v.job, t.names[a.task]):

@@ -82,7 +82,8 @@ func (s *state) replaceStranded(j *job, a allocation) {
 
 // updateStranded handles an instance that stops answering, or answers again, after its node's grace period.
 func (s *state) updateStranded(j *job, old, a *allocation) {
-	switch was, is := s.stranded(old), s.stranded(a); {
+	was, is := s.stranded(old), s.stranded(a)
+	switch {
 	case is && !was:
 		stored, _ := s.allocations.get(a.id)
 		// Mark the node as changed, so that a registration that hasn't seen this loss doesn't make it ready.

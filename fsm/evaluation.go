@@ -230,7 +230,8 @@ func (t *evaluationTables) persist(k *snapshotWriter) {
 
 func (s *state) restoreEvaluation(r *reader) {
 	e := &api.Evaluation{}
-	if r.json(e); r.Err != nil {
+	r.json(e)
+	if r.Err != nil {
 		return
 	}
 	j := s.jobs.get(e.Job)

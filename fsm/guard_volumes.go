@@ -72,7 +72,8 @@ func (t *tables) mayHoldData(b api.VolumeBinding) bool {
 	if !ok || n.node.Status != api.NodeReady || b.State == api.CopyMissing {
 		return true
 	}
-	switch v := n.node.Volume(b.Volume); {
+	v := n.node.Volume(b.Volume)
+	switch {
 	case v != nil && v.System:
 		return false
 	case v != nil && !v.Empty:

@@ -224,7 +224,8 @@ func (s *Snapshot) volumeDifferences() (found []api.VolumeDifference) {
 }
 
 func (s *Snapshot) differenceOf(b api.VolumeBinding) api.DifferenceKind {
-	switch n := s.Node(b.NodeID); {
+	n := s.Node(b.NodeID)
+	switch {
 	case n == nil || n.Restored || n.Status == api.NodeDown:
 		return api.DifferenceAbsent
 	case s.VolumeData(b.NodeID, b.Volume).Lost:

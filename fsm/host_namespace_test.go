@@ -38,7 +38,8 @@ func TestHostAccessMakesEarlierVerdictsStale(t *testing.T) {
 	c := newCluster(t)
 	late := &Command{Body: &RegisterJobs{Jobs: []*api.Job{testJob("web", api.JobService, 1)}}}
 	var err error
-	if late.Verdict, err = c.m.Judge(late, Clearance{}); err != nil {
+	late.Verdict, err = c.m.Judge(late, Clearance{})
+	if err != nil {
 		t.Fatal(err)
 	}
 	c.register(jobOnHost("agent"))

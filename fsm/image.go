@@ -117,7 +117,8 @@ func (t *tables) persistImages(k *snapshotWriter) {
 
 func (s *state) restoreImage(r *reader) {
 	i := &api.Image{}
-	if r.json(i); r.Err != nil {
+	r.json(i)
+	if r.Err != nil {
 		return
 	}
 	if _, twice := s.images.Set(i); twice || api.CheckNamespace(i.Namespace) != nil || i.Check() != nil {

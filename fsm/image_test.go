@@ -69,7 +69,8 @@ func TestImageTable(t *testing.T) {
 	if err := m.Snapshot().Persist(&file); err != nil {
 		t.Fatal(err)
 	}
-	if m = New(); m.Restore(&file) != nil {
+	m = New()
+	if m.Restore(&file) != nil {
 		t.Fatal("the snapshot cannot be restored")
 	}
 	apply(overtaken, api.CodeBusy)

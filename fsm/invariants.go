@@ -47,7 +47,8 @@ func (c *checker) devices() {
 				d.held, name, n.id)
 			c.that(i < has || d.held > 0,
 				"node %s has a counter for device %s, which does not exist and is not reserved", n.id, name)
-			if seen[d.id] = true; held[d.id] > 0 {
+			seen[d.id] = true
+			if held[d.id] > 0 {
 				claimed++
 			}
 		}

@@ -152,7 +152,8 @@ func (s *state) restoreJob(r *reader) {
 	const versionSize = 2
 	j.versions = wire.Slice[version](r.Count(versionSize))
 	for i := range j.versions {
-		if j.versions[i] = s.restoreVersion(r, j.name); r.Err != nil {
+		j.versions[i] = s.restoreVersion(r, j.name)
+		if r.Err != nil {
 			return
 		}
 	}

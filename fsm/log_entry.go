@@ -41,7 +41,8 @@ func (c *Command) EncodeFor(fsmVersion uint16) ([]byte, error) {
 	if c.Body == nil {
 		return nil, api.Errorf(api.CodeInternal, "cannot encode a command with no body")
 	}
-	if c.Kind = kindOf(c.Body); c.Kind == 0 {
+	c.Kind = kindOf(c.Body)
+	if c.Kind == 0 {
 		return nil, api.Errorf(api.CodeInternal, "cannot encode %T: it is missing from commandTypes", c.Body)
 	}
 	body, err := encodeBody(c.Body)

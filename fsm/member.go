@@ -53,7 +53,8 @@ func (b *RevokeMember) apply(s *state, _ string) Result { return s.revokeMember(
 func (s *state) revokeMember(b *RevokeMember) Result {
 	if old := s.trust.member(b.ID); old != nil && !old.Revoked {
 		m := *old
-		if m.Leaving = b.Later; !m.Leaving {
+		m.Leaving = b.Later
+		if !m.Leaving {
 			m.Revoked = true
 			m.ClusterKey = nil
 		}

@@ -38,7 +38,8 @@ func (t *tables) namespace(name string) *api.Namespace {
 		n.Quota = row.Quota
 	}
 	if p := t.Preview(name); p != nil {
-		if n.Preview = (&api.PreviewStatus{Preview: *p}); p.Deleting {
+		n.Preview = (&api.PreviewStatus{Preview: *p})
+		if p.Deleting {
 			n.Preview.WaitsFor = t.PreviewRemains(name).WaitsFor
 		}
 	}

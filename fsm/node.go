@@ -76,7 +76,8 @@ func (o *nodeOrder) ready(t *nodeTables) *nodeOrder {
 }
 
 func (o *nodeOrder) ordinal(t *nodeTables, handle uint32) int {
-	if o.ready(t); int(handle) < len(o.ordinals) {
+	o.ready(t)
+	if int(handle) < len(o.ordinals) {
 		return int(o.ordinals[handle])
 	}
 	return -1
@@ -84,7 +85,8 @@ func (o *nodeOrder) ordinal(t *nodeTables, handle uint32) int {
 
 // handle returns the handle of the node with the given ordinal, or 0 if there is none.
 func (o *nodeOrder) handle(t *nodeTables, ordinal int) uint32 {
-	if o.ready(t); ordinal >= 0 && ordinal < len(o.handles) {
+	o.ready(t)
+	if ordinal >= 0 && ordinal < len(o.handles) {
 		return o.handles[ordinal]
 	}
 	return 0

@@ -62,7 +62,8 @@ func (s *state) useNodeInvitation(id string, role api.Role) (sponsor string, err
 		return "", err
 	}
 	used := *old
-	if used.Remaining--; used.Remaining > 0 {
+	used.Remaining--
+	if used.Remaining > 0 {
 		s.trust.invitations.Set(&used)
 	} else {
 		s.trust.invitations.Delete(old)

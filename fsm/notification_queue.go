@@ -91,7 +91,8 @@ func (s *state) queueNotification(n model.Notification) {
 	q.Last++
 	n.Seq = q.Last
 	n.Index, n.At = s.index, s.now
-	if q.Pending = append(q.Pending, &n); len(q.Pending) > MaxNotifications {
+	q.Pending = append(q.Pending, &n)
+	if len(q.Pending) > MaxNotifications {
 		q.evict()
 	}
 	s.touch(WatchKey{Table: TableNotifications})
@@ -143,7 +144,8 @@ func (s *state) queueCrashes() {
 
 // worth ranks a notification for evict.
 func (q *notificationQueue) worth(n *model.Notification) int {
-	switch i := q.find(n.Receiver); {
+	i := q.find(n.Receiver)
+	switch {
 	case n.Receiver != "" && (i < 0 || q.Cursors[i].Position >= n.Seq): // It has been delivered.
 		return 0
 	case n.Event == api.NotifyProblem:

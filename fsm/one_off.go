@@ -105,7 +105,8 @@ func (s *state) lendVolumes(parent, child *api.Job, yields func(*allocation, api
 		if !v.OneWriter() {
 			continue
 		}
-		switch writer := s.writerAmong(instances, v); {
+		writer := s.writerAmong(instances, v)
+		switch {
 		case taken || (writer != nil && !yields(writer, v)):
 			busy = append(busy, v.Name)
 		case writer != nil || !slices.ContainsFunc(instances, func(a allocation) bool { return a.wanted() }):

@@ -254,7 +254,8 @@ func (r *planReader) placements() []model.Placement {
 	}
 	last := int64(0)
 	for i := range out {
-		if last += r.Varint(); last < 0 || last > 1<<32-1 {
+		last += r.Varint()
+		if last < 0 || last > 1<<32-1 {
 			r.Fail("invalid slot %d", last)
 		}
 		out[i].Slot = uint32(last)

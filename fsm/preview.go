@@ -118,7 +118,8 @@ func (t *tables) CheckPreviews(namespace string) error {
 	case len(t.rowsIn(namespace)) > 0:
 		return api.Errorf(api.CodeConflict, "namespace %s was not created as a preview: choose another name", namespace)
 	}
-	switch live, deleting := t.previewsOf(parent); {
+	live, deleting := t.previewsOf(parent)
+	switch {
 	case int64(len(live)) >= *limit:
 		return api.Errorf(api.CodeConflict, "namespace %[1]s has reached its limit of %[2]d previews (%[3]s). Delete one with 'cube namespace delete NAME', or ask an admin to run 'cube namespace set %[1]s -previews %[4]d'",
 			parent, *limit, cmp.Or(brief.List(live, 20), "none"), len(live)+1)

@@ -111,7 +111,8 @@ func (t quotaTable) persist(k *snapshotWriter) {
 
 func (s *state) restoreQuota(r *reader) {
 	row := quotaRow{Namespace: api.RootNamespace(r.String())}
-	if r.json(&row.Quota); r.Err == nil {
+	r.json(&row.Quota)
+	if r.Err == nil {
 		s.quotas.put(row)
 	}
 }

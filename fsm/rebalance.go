@@ -79,7 +79,8 @@ func (t *tables) moveState(m *model.Move) (f balance.State) {
 			f.Failed = endReason(&other, t.messages(other.id).message)
 		}
 	}
-	if f.Blocked = t.cannotMove(&a, current); f.HasReplacement {
+	f.Blocked = t.cannotMove(&a, current)
+	if f.HasReplacement {
 		f.Blocked = reason.BeingReplaced.New()
 	}
 	return f
@@ -134,7 +135,8 @@ func (t *nodeTables) persistRebalance(k *snapshotWriter) {
 
 func (s *state) restoreRebalance(r *reader) {
 	row := &model.Rebalance{}
-	if r.json(row); r.Err != nil {
+	r.json(row)
+	if r.Err != nil {
 		return
 	}
 	if s.nodes.rebalance != nil {

@@ -22,7 +22,8 @@ func (s *state) recoverLost(old *api.Node, running []api.ID) {
 		}
 		j := s.jobs.get(s.names[lost.job])
 		a := lost
-		if a.phase = api.PhaseRunning; a.started == 0 {
+		a.phase = api.PhaseRunning
+		if a.started == 0 {
 			a.phase = api.PhasePreparing
 		}
 		a.seq = 0 // The node reports its latest status again.

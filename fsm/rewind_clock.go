@@ -39,7 +39,8 @@ func (r rewind) past(times ...*time.Time) (changed bool) {
 // period corrects the start of a period, and moves its end by as much.
 func (r rewind) period(start, end *time.Time) (changed bool) {
 	length := end.Sub(*start)
-	if changed = r.past(start); changed && !end.IsZero() {
+	changed = r.past(start)
+	if changed && !end.IsZero() {
 		*end = start.Add(length)
 	}
 	return changed
@@ -104,10 +105,12 @@ func (s *state) rewindJobs(r rewind) {
 	for old := range s.snapshot().Jobs() {
 		row, j := s.jobs.get(old.Name), *old
 		times := []*time.Time{&j.SubmittedAt, &j.Run.DequeuedAt}
-		if j.Launched = cloned(j.Launched); j.Launched != nil {
+		j.Launched = cloned(j.Launched)
+		if j.Launched != nil {
 			times = append(times, &j.Launched.Time)
 		}
-		if j.Scaled = cloned(j.Scaled); j.Scaled != nil {
+		j.Scaled = cloned(j.Scaled)
+		if j.Scaled != nil {
 			times = append(times, &j.Scaled.At)
 		}
 		if r.past(times...) {
@@ -127,10 +130,12 @@ func (s *state) rewindNodes(r rewind) {
 	for old := range s.snapshot().Nodes() {
 		n := *old
 		changed := r.past(&n.StatusAt, &n.EligibilityAt, &n.RebootedAt)
-		if n.Disconnection = cloned(n.Disconnection); n.Disconnection != nil {
+		n.Disconnection = cloned(n.Disconnection)
+		if n.Disconnection != nil {
 			changed = r.past(&n.Disconnection.Since, &n.Disconnection.Until) || changed
 		}
-		if n.Drain = cloned(n.Drain); n.Drain != nil {
+		n.Drain = cloned(n.Drain)
+		if n.Drain != nil {
 			changed = r.period(&n.Drain.StartedAt, &n.Drain.Deadline) || changed
 		}
 		if changed {
@@ -175,7 +180,8 @@ func (s *state) rewindAccess(r rewind) {
 		if t.Kind == api.TokenLogin { // It may have been renewed.
 			t.Expires = api.Earliest(t.Expires, s.time().Add(api.LoginLifetime))
 		}
-		if t.Offer = cloned(t.Offer); t.Offer != nil {
+		t.Offer = cloned(t.Offer)
+		if t.Offer != nil {
 			r.period(&t.Offer.At, &t.Offer.Expires)
 		}
 		s.putToken(t)
@@ -204,7 +210,8 @@ func (s *state) rewindACME(r rewind) {
 		p := &h.Progress
 		times := []*time.Time{&h.UnusedSince, &h.Renewal.CheckAt, &p.Since, &p.NextAttempt, &p.RetryAfter,
 			&h.Record.Created, &h.Record.NextDelete}
-		if p.Order = cloned(p.Order); p.Order != nil {
+		p.Order = cloned(p.Order)
+		if p.Order != nil {
 			times = append(times, &p.Order.Created)
 		}
 		if r.past(times...) {

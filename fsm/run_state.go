@@ -20,7 +20,8 @@ func (s *state) advanceRuns() {
 			continue
 		}
 		last = k.Key
-		switch row := s.jobs.get(k.Key); {
+		row := s.jobs.get(k.Key)
+		switch {
 		case row.current().IsRun():
 			s.advanceRun(row)
 			parents = append(parents, row.current().Parent)
@@ -35,7 +36,8 @@ func (s *state) advanceRuns() {
 }
 
 func (s *state) advanceRun(row *job) {
-	switch run, finished := row.current(), s.finished(row.name); {
+	run, finished := row.current(), s.finished(row.name)
+	switch {
 	case finished && run.Run.FinishIndex == 0:
 		s.setRunState(row, api.RunState{FinishIndex: s.index, Result: s.resultOf(row)})
 		s.touch(WatchKey{Table: TableResults, Key: run.Parent})
@@ -46,7 +48,8 @@ func (s *state) advanceRun(row *job) {
 
 // resultOf returns the status of a finished run.
 func (t *tables) resultOf(row *job) string {
-	switch run, sum := row.current(), t.counters(row.handle); {
+	run, sum := row.current(), t.counters(row.handle)
+	switch {
 	case run.Stopped:
 		return api.JobDead
 	case int(sum.counts[api.PhaseComplete]) < t.desired(run, &sum), run.Type.EveryNode() && sum.occupied == 0:

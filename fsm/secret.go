@@ -101,7 +101,8 @@ func (t *tables) persistSecrets(k *snapshotWriter) {
 
 func (s *state) restoreSecret(r *reader) {
 	c := &Secret{}
-	if r.json(c); r.Err != nil {
+	r.json(c)
+	if r.Err != nil {
 		return
 	}
 	if _, twice := s.secrets.Set(c); twice || (len(c.Versions) > 0 && c.Versions[0].Version != c.Last) {

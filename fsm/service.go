@@ -45,7 +45,8 @@ func ParseServiceName(name string) (target ServiceTarget, ok bool) {
 		target.Task = labels[1]
 	}
 	if len(labels) > 2 {
-		if target.Slot, ok = parseSlot(labels[2]); !ok || len(labels) > 3 {
+		target.Slot, ok = parseSlot(labels[2])
+		if !ok || len(labels) > 3 {
 			return ServiceTarget{}, false
 		}
 	}

@@ -93,7 +93,8 @@ func (t *addressTables) count(row addressRow, by int) {
 	} else {
 		u.freed += by
 	}
-	if t.usage.Set(u); u.live+u.freed == 0 {
+	t.usage.Set(u)
+	if u.live+u.freed == 0 {
 		t.usage.Delete(u)
 	}
 }
@@ -162,7 +163,8 @@ func addressedSlots(j *api.Job, task string) (required, wanted int) {
 	if j == nil || j.Launches() {
 		return AllSlots, AllSlots
 	}
-	switch t := j.Task(task); {
+	t := j.Task(task)
+	switch {
 	case t == nil || len(t.Ports) == 0:
 		return AllSlots, AllSlots
 	case t.StableAddress:

@@ -44,7 +44,8 @@ func openSnapshot(r io.Reader) (*snapshotReader, error) {
 	if string(head[:len(snapshotMagic)]) != snapshotMagic {
 		return nil, errors.New("not a Cube snapshot")
 	}
-	if src.format = binary.LittleEndian.Uint16(head[len(snapshotMagic):]); src.format > snapshotFormat {
+	src.format = binary.LittleEndian.Uint16(head[len(snapshotMagic):])
+	if src.format > snapshotFormat {
 		return nil, fmt.Errorf("unsupported format %d (this version supports up to %d): the snapshot was %w",
 			src.format,
 			snapshotFormat,
@@ -93,7 +94,8 @@ func (src *snapshotReader) section(tag uint8, row func(*reader)) error {
 			return err
 		}
 		for r := newReader(block); row != nil && (len(r.B) > 0 || r.Err != nil); {
-			if row(&r); r.Err != nil {
+			row(&r)
+			if r.Err != nil {
 				return fmt.Errorf("section %d: %w", tag, r.Err)
 			}
 		}
@@ -313,7 +315,8 @@ func (s *state) recountSurplus() {
 		if k.job != slot.job || k.task != slot.task || k.slot != slot.slot {
 			slot, rows = slotKey{job: k.job, task: k.task, slot: k.slot}, 0
 		}
-		if rows++; rows == keptEnded+1 {
+		rows++
+		if rows == keptEnded+1 {
 			// Only slots with more than keptEnded rows can exceed the retention limit, so skip the rest.
 			s.updateSurplus(allocation{position: position{job: k.job, task: k.task, slot: k.slot}})
 		}

@@ -164,7 +164,8 @@ func refuseDamage(t *testing.T, raw []byte) {
 type fullDisk struct{ left int }
 
 func (d *fullDisk) Write(p []byte) (int, error) {
-	if d.left -= len(p); d.left < 0 {
+	d.left -= len(p)
+	if d.left < 0 {
 		return 0, errors.New("no space left on device")
 	}
 	return len(p), nil

@@ -65,7 +65,8 @@ func (s *state) releaseSlot(j *job, a allocation) {
 		if k := j.versions[i].task(a.task); k >= 0 {
 			key := completedSlots{job: a.job, task: a.task, lineage: j.versions[i].lineages[k], word: a.slot / 64}
 			if row, ok := s.jobs.completed.Get(key); ok && row.bits&(1<<(a.slot%64)) != 0 {
-				if row.bits &^= 1 << (a.slot % 64); row.bits == 0 {
+				row.bits &^= 1 << (a.slot % 64)
+				if row.bits == 0 {
 					s.jobs.completed.Delete(row)
 				} else {
 					s.jobs.completed.Set(row)

@@ -30,7 +30,8 @@ func (b *TagVersion) apply(s *state, _ string) Result {
 	to := had
 	if !b.Remove {
 		var err error
-		if to, err = row.find(b.Version); err != nil {
+		to, err = row.find(b.Version)
+		if err != nil {
 			return refused(s.index, err)
 		}
 	} else if had < 0 {

@@ -16,7 +16,8 @@ func (t *tables) persistTimeline(k *snapshotWriter) {
 
 func (s *state) restoreTimeline(r *reader) {
 	number, m := r.Uvarint(), &model.TimelineEntry{}
-	if r.json(m); r.Err == nil && (s.jobs.get(m.Job).current() == nil || !s.timeline.Load(number, m)) {
+	r.json(m)
+	if r.Err == nil && (s.jobs.get(m.Job).current() == nil || !s.timeline.Load(number, m)) {
 		r.Fail("timeline entry %d for job %q is out of order or refers to an unknown job", number, m.Job)
 	}
 }

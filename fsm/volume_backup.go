@@ -183,7 +183,8 @@ func (s *VolumeStore) setInterval(every time.Duration, now time.Time) {
 		s.Since = now
 	}
 	s.Stopped = time.Time{}
-	if s.Every = every; every == 0 {
+	s.Every = every
+	if every == 0 {
 		s.Failures, s.Error = 0, ""
 	}
 }
@@ -327,7 +328,8 @@ func (t *tables) VolumeBackups(nodeID, volume string) (out []api.VolumeBackupSta
 
 func (s *state) restoreBackedUpVolume(r *reader) {
 	var v BackedUpVolume
-	if r.json(&v); r.Err == nil {
+	r.json(&v)
+	if r.Err == nil {
 		s.volumes.backups.Set(v)
 	}
 }

@@ -159,7 +159,8 @@ func (s *state) bind(job *api.Job, p *model.Placement) {
 		// The placement may be of a release step or an older version. If that version begins a new volume, nobody has
 		// consented to its loss yet.
 		owner := cmp.Or(s.currentJob(b.Job), job)
-		switch use := s.mountOf(owner, []api.VolumeBinding{b}).use(); {
+		use := s.mountOf(owner, []api.VolumeBinding{b}).use()
+		switch {
 		case bound && use.Unused:
 			b.Use = old.Use
 		case job.Parent != "" || !use.Unused:
@@ -199,7 +200,8 @@ func firstBinding(v *api.Volume) slotBinding {
 
 // followHome makes sure that a volume has bindings exactly if it has a home.
 func (s *state) followHome(v *api.Volume) {
-	switch bound := s.volumes.boundTo(v); {
+	bound := s.volumes.boundTo(v)
+	switch {
 	case v.Home() == nil:
 		for _, b := range bound {
 			s.volumes.remove(b)

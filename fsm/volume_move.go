@@ -44,7 +44,8 @@ func (s *state) switchCopies(m *api.VolumeMove) {
 	to, _ := s.nodes.get(m.To)
 	found := to.node.Volume(m.Volume.Name)
 	v := s.filling(m.To, found.Name)
-	switch home := v.Home(); {
+	home := v.Home()
+	switch {
 	case home != nil && home.ID != "":
 		m.Replaces = append([]string{home.ID}, home.Replaces...)
 	case m.Backup == nil:
@@ -228,7 +229,8 @@ func (t *volumeTables) persistMoves(k *snapshotWriter) {
 
 func (s *state) restoreVolumeMove(r *reader) {
 	m := &api.VolumeMove{}
-	if r.json(m); r.Err == nil {
+	r.json(m)
+	if r.Err == nil {
 		s.volumes.moves = append(s.volumes.moves, m)
 	}
 }
@@ -236,7 +238,8 @@ func (s *state) restoreVolumeMove(r *reader) {
 // CheckMove returns an error if the move cannot be started.
 func (t *tables) CheckMove(c *MoveVolume) error {
 	for _, id := range []string{c.From, c.To} {
-		switch n, ok := t.nodes.get(id); {
+		n, ok := t.nodes.get(id)
+		switch {
 		case !ok:
 			return noNode(id)
 		case slices.Contains(n.node.MovingVolumes, c.Volume):
@@ -257,7 +260,8 @@ func (t *tables) CheckMove(c *MoveVolume) error {
 func (t *tables) checkMovedVolume(c *MoveVolume) error {
 	from, _ := t.nodes.get(c.From)
 	to, _ := t.nodes.get(c.To)
-	switch v, other := from.node.Volume(c.Volume), to.node.Volume(c.Volume); {
+	v, other := from.node.Volume(c.Volume), to.node.Volume(c.Volume)
+	switch {
 	case v == nil:
 		return api.Errorf(api.CodeNotFound, "node %s has no volume %.80q", from.node.Name, c.Volume)
 	case c.From == c.To:

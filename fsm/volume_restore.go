@@ -113,7 +113,8 @@ func (t *tables) CheckDisplaced(m *api.VolumeMove) error {
 		return err
 	}
 	from, ok := t.nodes.get(m.From)
-	switch down := !ok || from.node.Status == api.NodeDown; {
+	down := !ok || from.node.Status == api.NodeDown
+	switch {
 	case m.Backup.Off && !down:
 		return api.Errorf(api.CodeConflict, "node %s is back, so its data is not lost", m.FromName)
 	case !m.Backup.Off && (down || from.node.EngineDown()):

@@ -71,7 +71,8 @@ func (b *body) value(name string, opts evalOptions) (v cty.Value, rng hcl.Range,
 		return cty.NilVal, rng, false
 	}
 	rng = a.Expr.Range()
-	if v, ok = b.evaluate(name, a.Expr, opts); ok && v.IsNull() {
+	v, ok = b.evaluate(name, a.Expr, opts)
+	if ok && v.IsNull() {
 		b.p.addf(rng, "%s must not be null; remove it to use the default", api.QuoteKey(name))
 		ok = false
 	}
@@ -80,7 +81,8 @@ func (b *body) value(name string, opts evalOptions) (v cty.Value, rng hcl.Range,
 
 // typed evaluates the named attribute and checks its type. No type conversion is performed.
 func (b *body) typed(name string, kind cty.Type, opts evalOptions) (v cty.Value, rng hcl.Range, ok bool) {
-	if v, rng, ok = b.value(name, opts); ok && v.Type() != kind {
+	v, rng, ok = b.value(name, opts)
+	if ok && v.Type() != kind {
 		b.p.addf(rng, "%s must be %s, not %s", api.QuoteKey(name), typeName(kind), typeName(v.Type()))
 		ok = false
 	}
@@ -201,7 +203,8 @@ func (b *body) stringMap(name string, to *map[string]string, opts evalOptions) (
 		inner.allowAnyKey()
 	})
 	if v, rng, ok := b.value(name, opts); ok {
-		switch t := v.Type(); {
+		t := v.Type()
+		switch {
 		case len(out) > 0:
 			b.p.addf(b.attr(name).NameRange, "%s is defined both as a block and as an attribute; remove one of them",
 				name)

@@ -29,7 +29,8 @@ func (p *parser) readBuild(b *body, j *api.Job, t *api.Task) {
 		r.boolean("pull", &build.Pull)
 		r.boolean("no_cache", &build.NoCache)
 		r.each("secret", 1, func(s *body) { build.Secrets = append(build.Secrets, readBuildSecret(s)) })
-		if r.finish(); r.hasErrors() || p.collector != nil {
+		r.finish()
+		if r.hasErrors() || p.collector != nil {
 			return
 		}
 		switch {

@@ -156,7 +156,8 @@ func (p *parser) validCondition(r *body, apply func(*api.Task)) bool {
 // validConditionAt validates a condition by adding it to an otherwise valid stub task, so any error must come from the
 // condition itself. See reportError for the meaning of the outer argument.
 func (p *parser) validConditionAt(r *body, example string, outer int, apply func(*api.Task)) bool {
-	if r.finish(); r.hasErrors() {
+	r.finish()
+	if r.hasErrors() {
 		return false
 	}
 	if given := r.block.Body.Attributes; given["attribute"] == nil && given["distinct_hosts"] == nil {

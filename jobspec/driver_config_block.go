@@ -37,7 +37,8 @@ func readConfig(b *body, t *api.Task, hidden *api.SensitiveValues) {
 		}
 		if o.Kind == api.OptionMap {
 			var m map[string]string
-			if b.stringMap(o.Name, &m, opts); m != nil {
+			b.stringMap(o.Name, &m, opts)
+			if m != nil {
 				config[o.Name] = plainMap(m)
 			}
 			continue

@@ -253,7 +253,8 @@ func (p *parser) evalChecked(x hclsyntax.Expression, e *expression) (v cty.Value
 	if !p.checkOperands(e, ctx) {
 		return cty.NilVal, false
 	}
-	if v, ok = p.evalOnce(x, ctx); !ok {
+	v, ok = p.evalOnce(x, ctx)
+	if !ok {
 		return cty.NilVal, false
 	}
 	if err := p.checkValue(v); err != nil {

@@ -42,7 +42,8 @@ var errTooMuchWork = fmt.Errorf("the values in this file are too large: the limi
 
 // spend charges for work whose size is only known during evaluation. After an error, the work must not be done.
 func (p *parser) spend(cost int) error {
-	if p.work += cost; p.work > maxWork {
+	p.work += cost
+	if p.work > maxWork {
 		return errTooMuchWork
 	}
 	return nil
@@ -91,7 +92,8 @@ func (p *parser) checkOperands(e *expression, ctx *hcl.EvalContext) bool {
 		if !ok {
 			return false
 		}
-		if v, _ = v.UnmarkDeep(); v.IsNull() || !fits(v) {
+		v, _ = v.UnmarkDeep()
+		if v.IsNull() || !fits(v) {
 			p.addf(x.Range(), "%s", message)
 			return false
 		}
@@ -146,7 +148,8 @@ func inRange(f *big.Float) bool {
 // countValues returns the number of values in v, including v itself and all nested values.
 func countValues(v cty.Value) int {
 	n := 1
-	if v, _ = v.Unmark(); !v.IsNull() && v.IsKnown() && v.CanIterateElements() {
+	v, _ = v.Unmark()
+	if !v.IsNull() && v.IsKnown() && v.CanIterateElements() {
 		for it := v.ElementIterator(); it.Next(); {
 			_, element := it.Element()
 			n += countValues(element)

@@ -187,7 +187,8 @@ func (b *body) readEnv(to *map[string]string, record func(api.EnvFile)) (secret 
 	for i := 0; record != nil && i < len(files); i++ {
 		record(files[i])
 	}
-	if maps.Copy(env, *to); len(env) > 0 {
+	maps.Copy(env, *to)
+	if len(env) > 0 {
 		*to = env
 	}
 	slices.Sort(secret)

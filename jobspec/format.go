@@ -40,7 +40,8 @@ func Format(src []byte, fileName string) ([]byte, error) {
 type limitedDiscard struct{ remaining int }
 
 func (w *limitedDiscard) Write(p []byte) (int, error) {
-	if w.remaining -= len(p); w.remaining < 0 {
+	w.remaining -= len(p)
+	if w.remaining < 0 {
 		return 0, io.ErrShortWrite
 	}
 	return len(p), nil

@@ -53,7 +53,8 @@ func (p *parser) call(b builtin, given []cty.Value) (cty.Value, error) {
 	args, unmarked := make([]cty.Value, len(given)), make([]cty.Value, len(given))
 	for i := range given {
 		var err error
-		if args[i], err = b.argument(i, given[i]); err != nil {
+		args[i], err = b.argument(i, given[i])
+		if err != nil {
 			return cty.NilVal, function.NewArgError(i, err)
 		}
 		unmarked[i], _ = args[i].UnmarkDeep()
@@ -135,7 +136,8 @@ func safeError(err error, args []cty.Value) error {
 // placeholder instead of the value.
 func refusePlaceholders(v cty.Value) error {
 	for _, part := range cty.DeepValues(v) {
-		if part, _ = part.Unmark(); part.Type() == cty.String && !part.IsNull() {
+		part, _ = part.Unmark()
+		if part.Type() == cty.String && !part.IsNull() {
 			if err := refusePlaceholder(part.AsString()); err != nil {
 				return err
 			}
@@ -146,7 +148,8 @@ func refusePlaceholders(v cty.Value) error {
 
 // refusePlaceholderKeys is like refusePlaceholders, but only looks at the keys of maps.
 func refusePlaceholderKeys(v cty.Value) error {
-	if v, _ = v.Unmark(); v.IsNull() || !v.CanIterateElements() {
+	v, _ = v.Unmark()
+	if v.IsNull() || !v.CanIterateElements() {
 		return nil
 	}
 	for key, element := range v.Elements() {

@@ -186,7 +186,8 @@ func (p *parser) checkVerbs(verbs []formatVerb, values []cty.Value) error {
 			return fmt.Errorf("not enough arguments for %.40q", verb.text)
 		}
 		v := values[verb.argument]
-		if size += verb.padding + costOf(v); size > maxEstimate {
+		size += verb.padding + costOf(v)
+		if size > maxEstimate {
 			break
 		}
 		if err := verb.check(v); err != nil {

@@ -33,7 +33,8 @@ func (p *parser) readChecks(b *body, t *api.Task) {
 		r.integer("failures_before_critical", &c.FailuresBeforeCritical, 1, maxThreshold)
 		r.integer("restart_after", &c.RestartAfter, 0, maxThreshold)
 		r.boolean("routing_only", &c.RoutingOnly)
-		if r.finish(); taskValid && !r.hasErrors() {
+		r.finish()
+		if taskValid && !r.hasErrors() {
 			stub := api.DefaultTask("x")
 			stub.Image = "x"
 			stub.Ports = t.Ports

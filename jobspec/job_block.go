@@ -28,7 +28,8 @@ func (p *parser) readJob(block *hclsyntax.Block) *api.Job {
 	})
 	b.boolean("auto_volumes", &j.AutoVolumes)
 	p.readJobNetworks(b, j)
-	if b.finish(); b.hasErrors() {
+	b.finish()
+	if b.hasErrors() {
 		return nil
 	}
 	return p.validateJob(b, j)

@@ -30,7 +30,8 @@ func (p *parser) local(l *local, rng hcl.Range) (value cty.Value, runtime, ok bo
 		return cty.NilVal, false, false
 	case localNew:
 		l.state = localBusy
-		if l.value, l.runtime, ok = p.evaluate(l.attr.Expr, runtimeNames|keepMarks); ok {
+		l.value, l.runtime, ok = p.evaluate(l.attr.Expr, runtimeNames|keepMarks)
+		if ok {
 			l.state = localDone
 		} else {
 			l.state = localFailed

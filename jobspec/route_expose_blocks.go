@@ -38,7 +38,8 @@ func readRouteOptions(r *body, route *api.Route) {
 		v, _ = v.Unmark() // Validation refuses all but a reference to a secret, and doesn't quote the value.
 		// An empty variable must not open the route by accident, but a condition may choose no password.
 		_, chosen := r.attr("password").Expr.(*hclsyntax.ConditionalExpr)
-		if route.Password = v.AsString(); route.Password == "" && !chosen {
+		route.Password = v.AsString()
+		if route.Password == "" && !chosen {
 			r.p.addf(rng, `"password" must not be empty; remove it to let everybody in`)
 		}
 	}

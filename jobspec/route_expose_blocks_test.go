@@ -154,7 +154,8 @@ func TestRouteDefaultsAreCanonicalInJSON(t *testing.T) {
 	if err != nil || !api.SpecEqual(&j, want) {
 		t.Errorf("got %+v, %v", j.Tasks[0], err)
 	}
-	if j.Tasks[0].Routes[0].Path = ".evil.test"; j.Validate() == nil {
+	j.Tasks[0].Routes[0].Path = ".evil.test"
+	if j.Validate() == nil {
 		t.Error("a path without a leading slash was accepted")
 	}
 }
@@ -185,7 +186,8 @@ edited task web drain "0s"
 	if got != want {
 		t.Errorf("got diff\n%swant\n%s", got, want)
 	}
-	if changed.Tasks[0].Ports[0].Protocol = api.PortUDP; api.SameInstance(old.Tasks[0], changed.Tasks[0]) {
+	changed.Tasks[0].Ports[0].Protocol = api.PortUDP
+	if api.SameInstance(old.Tasks[0], changed.Tasks[0]) {
 		t.Error("a container cannot change its protocol in place")
 	}
 }

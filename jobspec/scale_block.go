@@ -19,10 +19,12 @@ func (p *parser) readScale(b *body, t *api.Task) {
 		r.integer("requests", &s.Requests, 1, api.MaxRequestsTarget)
 		r.text("time_zone", &s.TimeZone)
 		r.each("at", 1, func(at *body) { s.At = append(s.At, readScaleSchedule(at, s)) })
-		if r.finish(); s.HasTarget() && r.attr("max") == nil && !r.hasErrors() {
+		r.finish()
+		if s.HasTarget() && r.attr("max") == nil && !r.hasErrors() {
 			p.addf(r.block.DefRange(), "max is required: set it to the highest number of instances to run")
 		}
-		if t.Scale = s; b.attr("count") == nil {
+		t.Scale = s
+		if b.attr("count") == nil {
 			t.Count = s.Min
 		}
 	})

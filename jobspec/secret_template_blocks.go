@@ -54,7 +54,8 @@ func (p *parser) readTemplates(b *body, t *api.Task) (list []api.Template) {
 		r.textOr("owner", &f.Owner, `put it in quotes, as in "999"`)
 		r.text("change_mode", &f.ChangeMode)
 		r.text("change_signal", &f.ChangeSignal)
-		if r.finish(); r.hasErrors() {
+		r.finish()
+		if r.hasErrors() {
 			return
 		}
 		// The full list is checked later, when the task is validated. Comparing only the first few entries keeps

@@ -40,7 +40,8 @@ func TestSensitiveValuesOutsideEnv(t *testing.T) {
 		values.List(task.Checks[0].CommandField(), task.Checks[0].Command), values.Config(task.Config),
 		task.Parts[0].SensitiveValues, task.Release.SensitiveValues, j.Builds()[0].SensitiveArgs, task.Env)
 	const want = "P [-p x=P] P [ping P] map[entrypoint:[e P] labels:map[key:P]] map[args[0]:P] map[args[0]:P] map[args.TOKEN:P] map[]\n"
-	if got = strings.ReplaceAll(got, password, "P"); got != want {
+	got = strings.ReplaceAll(got, password, "P")
+	if got != want {
 		t.Errorf("got  %swant %s", got, want)
 	}
 	next, err := parseWithPassword(body, "hunter3")

@@ -70,7 +70,8 @@ func (b *body) evaluate(key string, x hclsyntax.Expression, opts evalOptions) (c
 		return v, ok
 	}
 	found := api.SensitiveValues{}
-	if v = hide(found, b.hiddenPrefix+key, v); v.ContainsMarked() {
+	v = hide(found, b.hiddenPrefix+key, v)
+	if v.ContainsMarked() {
 		b.p.addf(x.Range(), "only strings in %s can be sensitive", key)
 		return v, false
 	}

@@ -32,7 +32,8 @@ func (p *parser) readParts(b *body, t *api.Task) {
 			stub.Driver = t.Driver
 			r.singleBlock("config", func(c *body) { readConfig(c, stub, &part.SensitiveValues) })
 			part.Config = stub.Config
-			if r.finish(); taskValid && !r.hasErrors() {
+			r.finish()
+			if taskValid && !r.hasErrors() {
 				stub.Image = "x"
 				stub.Command = "x"
 				stub.Config = nil

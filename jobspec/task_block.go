@@ -80,7 +80,8 @@ func (p *parser) readTask(b *body, j *api.Job, name string) *api.Task {
 		t.DependsOn = append(t.DependsOn, d)
 	})
 	b.singleBlock("config", func(c *body) { readConfig(c, t, &t.SensitiveValues) })
-	if b.finish(); b.hasErrors() {
+	b.finish()
+	if b.hasErrors() {
 		return nil
 	}
 	if err := checkTask(t, j.Type); err != nil {

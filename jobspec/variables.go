@@ -80,7 +80,8 @@ func (p *parser) declareDefault(v *variable, name string, a *hclsyntax.Attribute
 		p.addf(a.Expr.Range(), "default must not be null; remove it to make the variable required")
 	case p.checkDefaultAllowed(v, name, a.NameRange):
 		if v.typ == cty.NilType {
-			if v.typ, ok = inferType(defaultValue); !ok {
+			v.typ, ok = inferType(defaultValue)
+			if !ok {
 				p.addf(a.Expr.Range(), "default must be a string, number or bool, or a list or map of those types")
 				break
 			}

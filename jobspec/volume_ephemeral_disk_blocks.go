@@ -27,11 +27,13 @@ func (p *parser) readVolumes(b *body, t *api.Task) {
 		r.text("subpath", &v.Subpath)
 		r.boolean("no_copy", &v.NoCopy)
 		seed := ""
-		if r.text("seed", &seed); seed != "" {
+		r.text("seed", &seed)
+		if seed != "" {
 			v.Seed = &api.Seed{Source: seed}
 		}
 		readOnly := false
-		if r.boolean("read_only", &readOnly); readOnly {
+		r.boolean("read_only", &readOnly)
+		if readOnly {
 			if v.Access != "" && v.Access != api.AccessMultiReader {
 				p.addf(r.attr("read_only").Expr.Range(), "read_only = true requires access = %q, got %q",
 					api.AccessMultiReader, v.Access)
@@ -54,7 +56,8 @@ func (p *parser) readBackup(r *body) *api.VolumeBackupPolicy {
 		p.addf(a.Expr.Range(), "command must not be empty; remove it to back up the volume's files")
 	}
 	pause := len(policy.Command) == 0
-	if r.boolean("pause", &pause); pause && len(policy.Command) > 0 {
+	r.boolean("pause", &pause)
+	if pause && len(policy.Command) > 0 {
 		p.addf(r.attr("pause").Expr.Range(), "pause = true is not allowed with command, which needs a running instance")
 	}
 	policy.NoPause = !pause

@@ -81,7 +81,8 @@ func demote(nodes []api.NodeDiagnosis, sole int) {
 func (c *reconciler) slotToDiagnose(r *request) (*request, uint32) {
 	r.before = c.previous(r)
 	for n, rows := range c.bySlot(r.task) {
-		switch in := c.occupants(rows); {
+		in := c.occupants(rows)
+		switch {
 		case in.holder == nil && !c.job.Type.EveryNode() && c.emptySlot(r, uint32(n), in).state == slotPrevious:
 			return r.before, uint32(n)
 		case in.holder == nil || c.down(in.holder) || c.evicting(in.holder) != nil:

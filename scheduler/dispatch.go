@@ -72,7 +72,8 @@ func (c *reconciler) limitWait() {
 		return e.NoNodeFits() || reason.Has(e.Note, reason.NoNodes)
 	})
 	why := reason.RunGaveUp.New(d.Wait)
-	switch due := since.Add(d.Wait); {
+	due := since.Add(d.Wait)
+	switch {
 	case lacksRoom < 0:
 		return
 	case d.Node != "" && c.view.node(d.Node) == nil:

@@ -110,7 +110,8 @@ func takeTurns(s State, ordered []*api.Evaluation, usage func(api.Root) model.Re
 	})
 	ceiling := math.Inf(1)
 	for i := len(ordered) - 2; i >= 0; i-- {
-		switch e, next := ordered[i], ordered[i+1]; {
+		e, next := ordered[i], ordered[i+1]
+		switch {
 		case e.Priority != next.Priority || shares[e.ID] == outOfTurn:
 			ceiling = math.Inf(1)
 		case api.RootNamespaceOf(e.Job) != api.RootNamespaceOf(next.Job):

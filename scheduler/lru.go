@@ -11,10 +11,12 @@ type lru[V any] struct {
 func newLRU[V any](size int) lru[V] { return lru[V]{size, map[string]V{}, nil} }
 
 func (s *lru[V]) get(key string) (v V, ok bool) {
-	if v, ok = s.front[key]; ok {
+	v, ok = s.front[key]
+	if ok {
 		return v, true
 	}
-	if v, ok = s.old[key]; ok {
+	v, ok = s.old[key]
+	if ok {
 		s.put(key, v)
 	}
 	return v, ok

@@ -25,7 +25,8 @@ func (c *reconciler) limitParallel(t *api.Task, slots []slot) {
 	}
 	for i := range slots {
 		if s := &slots[i]; s.state == slotVacant && (s.last == nil || !s.last.Live()) {
-			if free--; free < 0 {
+			free--
+			if free < 0 {
 				s.state = slotIgnored
 				c.wake(time.Unix(0, c.options.Now).Add(queueRecheck))
 			}

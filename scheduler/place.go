@@ -111,7 +111,8 @@ func (p *placer) next(r *request, slot uint32, avoid []int32) (node int, given g
 	if sole := r.soleNode(); sole >= 0 {
 		avoid = append(slices.Clip(avoid), sole)
 	}
-	if r = r.forSlot(slot).apart(); p.ranking == nil || p.ranking.request != r {
+	r = r.forSlot(slot).apart()
+	if p.ranking == nil || p.ranking.request != r {
 		p.ranking = p.c.rank(r)
 	}
 	return p.ranking.nextAvoiding(avoid)
@@ -195,7 +196,8 @@ func (r *request) grantOn(node int) (given grant, ok bool) {
 	if !r.fits(node) {
 		return grant{}, false
 	}
-	if given.ports, ok = r.bindPorts(node); !ok {
+	given.ports, ok = r.bindPorts(node)
+	if !ok {
 		return grant{}, false
 	}
 	given.devices = r.claim(node)

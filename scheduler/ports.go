@@ -83,7 +83,8 @@ func (v *view) bind(node int, ports []api.Port) (bindings []api.PortBinding, ok 
 	for i, p := range ports {
 		host := p.Static
 		if host == 0 {
-			if host, cursor = v.search(node, cursor, ports, bindings[:i]); host == 0 {
+			host, cursor = v.search(node, cursor, ports, bindings[:i])
+			if host == 0 {
 				return nil, false
 			}
 		}

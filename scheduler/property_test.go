@@ -123,7 +123,8 @@ func (h *history) happen(t *rapid.T) {
 			}
 		}
 	}
-	switch event := rapid.IntRange(0, 9).Draw(t, "event"); {
+	event := rapid.IntRange(0, 9).Draw(t, "event")
+	switch {
 	case event <= 2 || w.Job(name) == nil:
 		h.versions[name]++
 		j := &api.Job{Name: name, Type: api.JobService, Priority: rapid.IntRange(1, 100).Draw(t, "priority"),
@@ -424,7 +425,8 @@ func (h *history) checkWorld(t *rapid.T) {
 				ports[place{row.Node, b.Host}] = row.ID
 			}
 			for _, c := range h.world.Claims(row.ID) {
-				if devices[row.Node+" "+c.ID] += c.Share; devices[row.Node+" "+c.ID] > api.WholeDevice {
+				devices[row.Node+" "+c.ID] += c.Share
+				if devices[row.Node+" "+c.ID] > api.WholeDevice {
 					t.Fatalf("%d thousandths of %s on %s are in use", devices[row.Node+" "+c.ID], c.ID, row.Node)
 				}
 			}

@@ -98,7 +98,8 @@ func (c *reconciler) reclaimQuota(r *request) {
 	}
 	q := c.quota
 	for n, row := range rows {
-		if q = quotaWithout(q, row); q.Fits(r.task.Reserved()) {
+		q = quotaWithout(q, row)
+		if q.Fits(r.task.Reserved()) {
 			c.stopEarly(r, rows[:n+1])
 			return
 		}

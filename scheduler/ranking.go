@@ -151,10 +151,12 @@ func (k *ranking) next(exclude ...int32) (node int, given grant, ok bool) {
 	r := k.request
 	if k.scansLeft > 0 {
 		k.scansLeft--
-		if node = k.best(exclude...); node < 0 {
+		node = k.best(exclude...)
+		if node < 0 {
 			return 0, grant{}, false
 		}
-		if given.ports, ok = r.bindPorts(node); ok {
+		given.ports, ok = r.bindPorts(node)
+		if ok {
 			given.devices = r.claim(node)
 			r.assign(node, given)
 			return node, given, true
@@ -169,7 +171,8 @@ func (k *ranking) next(exclude ...int32) (node int, given grant, ok bool) {
 // nowhere else, those nodes are tried in reverse order.
 func (k *ranking) nextAvoiding(from []int32) (node int, given grant, ok bool) {
 	for {
-		if node, given, ok = k.next(from...); ok || len(from) == 0 {
+		node, given, ok = k.next(from...)
+		if ok || len(from) == 0 {
 			return node, given, ok
 		}
 		from = from[:len(from)-1]
@@ -198,7 +201,8 @@ func (k *ranking) take(exclude []int32) (node int, given grant, ok bool) {
 			continue
 		}
 		node = int(g.nodes[0].node)
-		if given.ports, ok = r.bindPorts(node); !ok {
+		given.ports, ok = r.bindPorts(node)
+		if !ok {
 			g.drop()
 			k.fix()
 			continue

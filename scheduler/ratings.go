@@ -50,7 +50,8 @@ func (c *reconciler) rank(r *request) *ranking {
 	v := r.view
 	k.scansLeft = maxScans
 	ok := false
-	if k.ratings, ok = v.ratings.get(string(key)); !ok {
+	k.ratings, ok = v.ratings.get(string(key))
+	if !ok {
 		reusable := algorithm == api.AlgorithmSpread || (algorithm == api.AlgorithmBinpack && v.devices == nil)
 		k.ratings = &ratings{scores: make([]float64, len(v.nodes)), seen: -1, reusable: reusable}
 		v.ratings.put(string(key), k.ratings)

@@ -51,7 +51,8 @@ func (h *search) findBest(t *movableTask) {
 		}
 		seen[s.node] = seen[s.node] || !s.moved
 		o := h.bestFor(t, &a, k, fronts, s.node)
-		if o.instance = i; o.gain < h.minGain && !o.separates {
+		o.instance = i
+		if o.gain < h.minGain && !o.separates {
 			continue
 		}
 		if s.moved {

@@ -134,7 +134,8 @@ func (h *search) run(limit int) {
 	for range maxPasses {
 		h.queue = h.queue[:0]
 		for _, t := range h.tasks {
-			if h.findBest(t); t.best.instance >= 0 {
+			h.findBest(t)
+			if t.best.instance >= 0 {
 				h.queue = append(h.queue, t)
 			}
 		}
@@ -143,7 +144,8 @@ func (h *search) run(limit int) {
 		for len(h.queue) > 0 {
 			t := h.queue[0]
 			before := t.best.gain
-			if h.findBest(t); t.best.instance >= 0 && t.best.gain >= before {
+			h.findBest(t)
+			if t.best.instance >= 0 && t.best.gain >= before {
 				if len(h.out.Moves) == limit {
 					h.out.More = true
 					return

@@ -63,7 +63,8 @@ func (c *reconciler) finish(t *api.Task, slots []slot) {
 	d := c.state.Deployment(c.job.Name)
 	held := d.OnHold(t.Name)
 	for i := range slots {
-		switch s := &slots[i]; {
+		s := &slots[i]
+		switch {
 		case s.next == slotHealthy && !(held && s.isUpdating()):
 			c.takeOver(s)
 		case held && failed(d) && s.isUpdating():
@@ -202,7 +203,8 @@ func (c *reconciler) reclaimRoom() {
 		for node := range r.preemptible(c.view.everyNode()) {
 			free := c.view.free[node]
 			for n, row := range holders[node] {
-				if free = free.Add(row.Held); r.task.Reserved().Fits(free) {
+				free = free.Add(row.Held)
+				if r.task.Reserved().Fits(free) {
 					c.stopEarly(r, holders[node][:n+1])
 					return
 				}

@@ -233,7 +233,8 @@ func (b *batch) process(e *api.Evaluation) model.JobPlan {
 		c.oneOff()
 	default:
 		c.stopUnwanted()
-		if c.whole = c.findWholeJob(); c.moveWhole() {
+		c.whole = c.findWholeJob()
+		if c.moveWhole() {
 			break
 		}
 		for _, t := range job.Tasks {

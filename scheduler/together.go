@@ -47,7 +47,8 @@ func (c *reconciler) findWholeJob() *wholeJob {
 	}
 	for i := range c.rows {
 		row := &c.rows[i]
-		if w.add(row); w.runs(row) && !slices.Contains(w.live, row.NodeOrdinal) {
+		w.add(row)
+		if w.runs(row) && !slices.Contains(w.live, row.NodeOrdinal) {
 			w.live = append(w.live, row.NodeOrdinal)
 		}
 	}
@@ -62,7 +63,8 @@ func (c *reconciler) findWholeJob() *wholeJob {
 		}
 	}
 	var pinned bool
-	if w.node, pinned = w.pinnedTo(family); !pinned {
+	w.node, pinned = w.pinnedTo(family)
+	if !pinned {
 		w.node = w.best()
 	}
 	return w

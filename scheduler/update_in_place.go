@@ -77,7 +77,8 @@ func (c *reconciler) defersReload(r *request, row *model.AllocationRow) bool {
 // reload reloads the instances in the given slots. It returns the slots whose instances must be replaced instead.
 func (c *reconciler) reload(r *request, slots []slot, next []int) (rest []int) {
 	for _, i := range next {
-		switch s := &slots[i]; {
+		s := &slots[i]
+		switch {
 		case !r.awaitsReload[s.last.ID]:
 			rest = append(rest, i)
 		case c.takeBudget():

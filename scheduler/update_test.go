@@ -172,7 +172,8 @@ func TestCanaryNeedsOldInstance(t *testing.T) {
 		t.Fatalf("without an old instance: %+v", p)
 	}
 	w.Report(2, api.PhaseRunning, model.FailureNone)
-	if p = schedule(); len(p.Placements) != 1 || p.Placements[0].Version != 2 || !p.Placements[0].Beside {
+	p = schedule()
+	if len(p.Placements) != 1 || p.Placements[0].Version != 2 || !p.Placements[0].Beside {
 		t.Fatalf("with the old instance back: %+v", p)
 	}
 }

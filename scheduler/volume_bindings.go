@@ -279,7 +279,8 @@ func (r *request) volumeAdvice(slot uint32) api.Reason {
 	var home *api.Node
 	var volumes []string
 	for _, b := range own {
-		switch n := r.view.node(b.NodeID); {
+		n := r.view.node(b.NodeID)
+		switch {
 		case n != nil && n.Status != api.NodeDown && slices.Contains(n.MovingVolumes, b.Volume):
 			return reason.BoundMoving.New(name, b.Volume)
 		case n == nil || n.Status == api.NodeDown || b.State == api.CopyMissing:

@@ -71,7 +71,8 @@ func (r *request) apart() *request {
 func (v *view) volumes(node int) map[string]api.VolumeUsers {
 	held, known := v.held[node]
 	if !known {
-		if held = v.state.VolumesHeld(node); held == nil {
+		held = v.state.VolumesHeld(node)
+		if held == nil {
 			held = map[string]api.VolumeUsers{}
 		}
 		set(&v.held, node, held)

@@ -69,7 +69,8 @@ func (r *request) sharesWith(bound []api.VolumeBinding, onHost bool) bool {
 // ownerAdvice explains how to adopt or avoid the data of a stopped or purged job. It returns "" if there is none.
 func (r *request) ownerAdvice() api.Reason {
 	for _, n := range r.view.nodes {
-		switch f := r.bound.foreign[n.ID]; {
+		f := r.bound.foreign[n.ID]
+		switch {
 		case f.left && (f.elsewhere || len(r.bound.taken) > 0): // A handover is for all of a job's instances.
 			return r.leftAdvice(n, f.volume, f.owner)
 		case f.left:

@@ -77,7 +77,8 @@ func anchorSections(root ast.Node, source []byte) []section {
 		}
 		s := section{Level: heading.Level, Heading: plainText(n, source)}
 		s.Anchor = slug(s.Heading)
-		if uses[s.Anchor]++; uses[s.Anchor] > 1 {
+		uses[s.Anchor]++
+		if uses[s.Anchor] > 1 {
 			s.Anchor = fmt.Sprint(s.Anchor, "-", uses[s.Anchor]-1)
 		}
 		heading.SetAttributeString("id", s.Anchor)

@@ -93,7 +93,8 @@ func (index searchIndex) search(query string) []searchResult {
 	results := []searchResult{}
 	perPage := map[*page]int{}
 	for _, m := range matches {
-		if perPage[m.page]++; perPage[m.page] > maxPerPage || len(results) == maxResults {
+		perPage[m.page]++
+		if perPage[m.page] > maxPerPage || len(results) == maxResults {
 			continue
 		}
 		r := searchResult{Title: m.page.Title, URL: m.page.URL, Snippet: snippet(m.section.text, terms)}

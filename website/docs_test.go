@@ -103,7 +103,8 @@ func TestMarkdown(t *testing.T) {
 			`<span class="output">&lt;b&gt;</span>`,
 	} {
 		var p page
-		if newMarkdown().render(&p, "page", []byte("# Title\n"+source)); !strings.Contains(string(p.Body), want) {
+		newMarkdown().render(&p, "page", []byte("# Title\n"+source))
+		if !strings.Contains(string(p.Body), want) {
 			t.Errorf("%q: got %s, want %s", source, p.Body, want)
 		}
 	}

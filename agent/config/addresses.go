@@ -127,7 +127,8 @@ func (c *Config) HTTPAddress() (host string, port int, err error) {
 	if err != nil {
 		return "", 0, fmt.Errorf("invalid HTTP address %q (must be host:port): %w", c.HTTP, err)
 	}
-	if port, err = strconv.Atoi(portText); err != nil || port < 0 || port > 65535 {
+	port, err = strconv.Atoi(portText)
+	if err != nil || port < 0 || port > 65535 {
 		return "", 0, fmt.Errorf("invalid HTTP address %q: the port must be between 0 and 65535", c.HTTP)
 	}
 	return host, port, nil

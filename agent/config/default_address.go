@@ -118,7 +118,8 @@ func sourceAddress(hosts ...string) net.IP {
 				continue
 			}
 			ip := c.LocalAddr().(*net.UDPAddr).IP
-			if c.Close(); !ip.IsLoopback() {
+			c.Close()
+			if !ip.IsLoopback() {
 				return ip
 			}
 		}

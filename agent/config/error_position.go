@@ -113,7 +113,8 @@ func (p *positionSearch) line(body *hclsyntax.Body) int {
 
 // try reports whether the original error is gone, and whether the configuration is now valid.
 func (p *positionSearch) try() (gone, valid bool) {
-	if p.attempts++; p.attempts > maxPositionAttempts {
+	p.attempts++
+	if p.attempts > maxPositionAttempts {
 		return false, false
 	}
 	err := p.check()

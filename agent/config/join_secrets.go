@@ -25,7 +25,8 @@ const minBootstrapKey = 20 // characters
 // this machine.
 func LoadBootstrapKey(path string) (_ *seal.Key, err error) {
 	if path == "" {
-		if path, err = localBootstrapKey(); err != nil {
+		path, err = localBootstrapKey()
+		if err != nil {
 			return nil, fmt.Errorf("failed to create a bootstrap key: %w", err)
 		}
 	}
@@ -33,7 +34,8 @@ func LoadBootstrapKey(path string) (_ *seal.Key, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("bootstrap key: %w", err)
 	}
-	if text = bytes.TrimSpace(text); len(text) < minBootstrapKey {
+	text = bytes.TrimSpace(text)
+	if len(text) < minBootstrapKey {
 		return nil, fmt.Errorf("the bootstrap key in %s must have at least %d random characters. To create one, run 'openssl rand -hex 32'", path, minBootstrapKey)
 	}
 	sum := sha256.Sum256(text)
@@ -51,7 +53,8 @@ func localBootstrapKey() (path string, err error) {
 	}
 	defer os.Remove(f.Name())
 	_, err = f.WriteString(rand.Text())
-	if err = errors.Join(err, f.Close()); err != nil {
+	err = errors.Join(err, f.Close())
+	if err != nil {
 		return "", err
 	}
 	// Unlike a rename, a link fails if another agent has already created the key.

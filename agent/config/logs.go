@@ -40,12 +40,14 @@ func (f *clientFile) applyLogs(c *Client) error {
 
 func (f *logsFile) applyLimits(l *logstore.Limits) (err error) {
 	if f.MaxAge != "" {
-		if l.Age, err = time.ParseDuration(f.MaxAge); err != nil || l.Age < time.Minute {
+		l.Age, err = time.ParseDuration(f.MaxAge)
+		if err != nil || l.Age < time.Minute {
 			return fmt.Errorf(`max_age must be a duration of at least 1m, such as "168h", got %.40q`, f.MaxAge)
 		}
 	}
 	if f.MaxSize != "" {
-		if l.Bytes, err = api.ParseBytes(f.MaxSize); err != nil || l.Bytes < 1<<20 {
+		l.Bytes, err = api.ParseBytes(f.MaxSize)
+		if err != nil || l.Bytes < 1<<20 {
 			return fmt.Errorf(`max_size must be a size of at least 1MiB, such as "5GiB", got %.40q`, f.MaxSize)
 		}
 	}
@@ -55,7 +57,8 @@ func (f *logsFile) applyLimits(l *logstore.Limits) (err error) {
 func (f *logsFile) target() (_ *logship.Target, err error) {
 	var roots *x509.CertPool
 	if f.CAFile != "" {
-		if roots, err = readCAFile(f.CAFile); err != nil {
+		roots, err = readCAFile(f.CAFile)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -44,7 +44,8 @@ func TestLogsConfig(t *testing.T) {
 	} {
 		var cfg Config
 		err := cfg.LoadConfig(file(fmt.Sprintf("client {\nlogs {\nto = %q\n%s\n}\n}", c.to, c.more)))
-		switch got := fmt.Sprint(err); {
+		got := fmt.Sprint(err)
+		switch {
 		case c.want == "" && (err != nil || cfg.Client.Logs.String() != c.to):
 			t.Errorf("%s: got %v, %v", c.to, cfg.Client.Logs, err)
 		case !strings.Contains(got, c.want) || strings.Contains(got, "hunter2"):

@@ -188,7 +188,8 @@ func checkSyntaxLimits(src []byte, path string) error {
 				problem = fmt.Sprintf("numbers must have at most %d digits and no exponent", maxDigits)
 			}
 		case hclsyntax.TokenOBrace, hclsyntax.TokenOBrack, hclsyntax.TokenOParen:
-			if depth++; depth > maxNesting {
+			depth++
+			if depth > maxNesting {
 				problem = fmt.Sprintf("brackets and blocks must not be nested more than %d levels deep", maxNesting)
 			}
 		case hclsyntax.TokenCBrace, hclsyntax.TokenCBrack, hclsyntax.TokenCParen:

@@ -96,7 +96,8 @@ func startWith(t *testing.T, n *memnet.Network, ip string, c Config, join ...str
 	a := &agent{ip: ip, logs: &logs{}}
 	var err error
 	if c.Transport == nil {
-		if c.Transport, err = n.Host(ip).Transport(":5557"); err != nil {
+		c.Transport, err = n.Host(ip).Transport(":5557")
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -24,7 +24,8 @@ func advertise(cfg *memberlist.Config, addr string) error {
 		return api.Errorf(api.CodeInvalid, "advertise address %q must be an IP address with a port", addr)
 	}
 	cfg.AdvertiseAddr = host
-	if cfg.AdvertisePort, err = strconv.Atoi(port); err != nil {
+	cfg.AdvertisePort, err = strconv.Atoi(port)
+	if err != nil {
 		return api.Errorf(api.CodeInvalid, "advertise address %q: %w", addr, err)
 	}
 	return nil

@@ -74,7 +74,8 @@ func decodeNode(n *memberlist.Node) (m api.Member, incarnation uint64, err error
 	var expect uint64
 	for _, v := range []*uint64{&incarnation, &expect} {
 		var size int
-		if *v, size = binary.Uvarint(b); size <= 0 {
+		*v, size = binary.Uvarint(b)
+		if size <= 0 {
 			return m, 0, fmt.Errorf("invalid metadata for member %s", n.Name)
 		}
 		b = b[size:]

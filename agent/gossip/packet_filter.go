@@ -92,7 +92,8 @@ func (g *filteredTransport) forwardPackets() {
 		select {
 		case p := <-g.NodeAwareTransport.PacketCh():
 			var err error
-			if p.Buf, err = g.keys.open(packetLabel, p.Buf); err != nil || !allowedPacket(p.Buf) {
+			p.Buf, err = g.keys.open(packetLabel, p.Buf)
+			if err != nil || !allowedPacket(p.Buf) {
 				continue
 			}
 			g.paths.noteSender(p.From)

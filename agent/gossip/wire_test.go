@@ -27,7 +27,8 @@ func TestMetaRoundTrip(t *testing.T) {
 			HTTPAddr: short.Draw(t, "http"), ClusterID: short.Draw(t, "cluster"),
 			HasState: rapid.Bool().Draw(t, "state"), Expect: rapid.IntRange(0, 9).Draw(t, "expect"),
 		}
-		if want.NodeID = want.ID; want.Role == api.RoleServer {
+		want.NodeID = want.ID
+		if want.Role == api.RoleServer {
 			want.NodeID = short.Draw(t, "node")
 			want.StateVersions = short.Draw(t, "state versions")
 		}

@@ -40,12 +40,14 @@ func parseAuditQuery(v url.Values) (q api.AuditQuery, err error) {
 	}
 	if s := v.Get("after"); s != "" {
 		q.After = new(uint64)
-		if *q.After, err = strconv.ParseUint(s, 10, 64); err != nil {
+		*q.After, err = strconv.ParseUint(s, 10, 64)
+		if err != nil {
 			return q, api.Errorf(api.CodeInvalid, "parameter \"after\" must be a number, got %.40q", s)
 		}
 	}
 	if s := v.Get("limit"); s != "" {
-		if q.Limit, err = strconv.Atoi(s); err != nil {
+		q.Limit, err = strconv.Atoi(s)
+		if err != nil {
 			return q, api.Errorf(api.CodeInvalid, "limit must be a number, got %.40q", s)
 		}
 	}

@@ -251,7 +251,8 @@ func TestEchoThroughClient(t *testing.T) {
 			if e.write.Audit == nil || e.write.Audit.Who != w.Who {
 				t.Errorf("audit entry: %+v", e.write.Audit)
 			}
-			if e.write.Audit = nil; !cmp.Equal(e.write, w) || !cmp.Equal(direct.sent, e.sent) {
+			e.write.Audit = nil
+			if !cmp.Equal(e.write, w) || !cmp.Equal(direct.sent, e.sent) {
 				t.Errorf("got %+v with %+v, want %+v with %+v", e.sent, e.write, direct.sent, w)
 			}
 			e.sent = nil
@@ -335,7 +336,8 @@ func TestLogQuery(t *testing.T) {
 		if !got.Since.Equal(want.Since) || err != nil {
 			t.Errorf("since %v becomes %v, %v", want.Since, got.Since, err)
 		}
-		if got.Since = want.Since; got != want {
+		got.Since = want.Since
+		if got != want {
 			t.Errorf("%+v becomes %+v", want, got)
 		}
 	}

@@ -12,7 +12,8 @@ func TestLogStreamLimits(t *testing.T) {
 	for _, caller := range []string{"alice", "bob"} {
 		for range maxLogStreamsPerAdmin {
 			var err error
-			if release, err = c.acquire(caller, true); err != nil {
+			release, err = c.acquire(caller, true)
+			if err != nil {
 				t.Fatalf("%s: %v", caller, err)
 			}
 		}

@@ -67,7 +67,8 @@ func parseJobLogRequest(r *http.Request) (logmerge.Request, error) {
 		Allocation: v.Get("allocation"), MaxLine: maxJobLogLine, HintName: func(job string) string { return job },
 		Now: time.Now}
 	if s := v.Get("instance"); s != "" && err == nil {
-		if request.Instance, err = strconv.Atoi(s); err != nil || request.Instance < 0 {
+		request.Instance, err = strconv.Atoi(s)
+		if err != nil || request.Instance < 0 {
 			err = api.Errorf(api.CodeInvalid, "instance must be a non-negative integer, got %.40q", s)
 		}
 	}

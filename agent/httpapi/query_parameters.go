@@ -28,10 +28,12 @@ func parseQuery(v url.Values) (api.Query, error) {
 		q.Wait = min(d, api.MaxWait)
 	}
 	var err error
-	if q.Offset, err = parseCount(v, "offset"); err != nil {
+	q.Offset, err = parseCount(v, "offset")
+	if err != nil {
 		return q, err
 	}
-	if q.Limit, err = parseCount(v, "limit"); q.Limit > api.MaxPageSize {
+	q.Limit, err = parseCount(v, "limit")
+	if q.Limit > api.MaxPageSize {
 		return q, api.Errorf(api.CodeInvalid, "limit must be at most %d, got %d", api.MaxPageSize, q.Limit)
 	}
 	return q, err

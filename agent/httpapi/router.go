@@ -18,7 +18,8 @@ type router struct {
 
 func (r *router) register(routes []Route) {
 	for _, route := range routes {
-		switch h := route.handler.ServeHTTP; {
+		h := route.handler.ServeHTTP
+		switch {
 		case route.sensitive:
 			r.addAudited(route, h)
 		case strings.HasPrefix(route.Pattern, http.MethodGet), route.Public: // Strangers are limited when they arrive.

@@ -129,7 +129,8 @@ func TestWaitingRequestsShareARead(t *testing.T) {
 			t.Errorf("%d reads, want 3", c.reads.Load())
 		}
 		c.set(3)
-		if older(); c.reads.Load() != 4 {
+		older()
+		if c.reads.Load() != 4 {
 			t.Errorf("requests for a later change caused %d reads, want 1", c.reads.Load()-3)
 		}
 	})

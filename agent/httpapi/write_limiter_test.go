@@ -34,7 +34,8 @@ func TestAttackWriteFlood(t *testing.T) {
 			request := httptest.NewRequestWithContext(ctx, method, path, nil)
 			for i := range times {
 				w := httptest.NewRecorder()
-				if r.mux.ServeHTTP(w, request); w.Code != want {
+				r.mux.ServeHTTP(w, request)
+				if w.Code != want {
 					t.Fatalf("%s: %s %s: request %d got %d, want %d", who, method, path, i, w.Code, want)
 				}
 			}

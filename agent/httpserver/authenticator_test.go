@@ -201,7 +201,8 @@ func TestAttackIdleConnections(t *testing.T) {
 		if token != "" {
 			r.Header.Set("Authorization", "Bearer "+token)
 		}
-		if followerAPI().ServeHTTP(w, r); w.Header().Get("Connection") != want {
+		followerAPI().ServeHTTP(w, r)
+		if w.Header().Get("Connection") != want {
 			t.Errorf("token %q: got %v, want Connection: %s", token, w.Header(), want)
 		}
 	}
@@ -217,7 +218,8 @@ func TestAttackSmuggledRelay(t *testing.T) {
 		r, w := httptest.NewRequest("POST", target, nil), httptest.NewRecorder()
 		r.Host = "s1"
 		r.Header.Set("Authorization", "Bearer secret")
-		if followerAPI().ServeHTTP(w, r); fmt.Sprint(w.Code) != want {
+		followerAPI().ServeHTTP(w, r)
+		if fmt.Sprint(w.Code) != want {
 			t.Errorf("%s: got %d, want %s; it would be forwarded as %s", target, w.Code, want, r.URL.RequestURI())
 		}
 	}

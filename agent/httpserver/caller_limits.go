@@ -119,7 +119,8 @@ func (w *limitedResponse) Write(b []byte) (written int, err error) {
 		// This fails for watches, which have their own timeout. net/http clears the deadline after the response.
 		_ = control.SetWriteDeadline(time.Now().Add(responseTimeout))
 		n, err := w.ResponseWriter.Write(chunk)
-		if written += n; err != nil {
+		written += n
+		if err != nil {
 			return written, err
 		}
 	}

@@ -58,7 +58,8 @@ func (f *forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		if body == nil && known {
 			var err error
-			if body, err = newReplayBody(r); err != nil {
+			body, err = newReplayBody(r)
+			if err != nil {
 				httpio.WriteError(w, err)
 				return true, true
 			}
@@ -113,7 +114,8 @@ func (d *notLeaderFilter) WriteHeader(status int) {
 }
 
 func (d *notLeaderFilter) Write(b []byte) (int, error) {
-	if d.wroteHeader = true; d.dropped {
+	d.wroteHeader = true
+	if d.dropped {
 		return len(b), nil
 	}
 	return d.ResponseWriter.Write(b)

@@ -30,7 +30,8 @@ const (
 func (s *Server) clusterMetrics() http.Handler {
 	serve := func(w http.ResponseWriter, r *http.Request) {
 		var err error
-		switch q := r.URL.Query(); {
+		q := r.URL.Query()
+		switch {
 		case q.Has("node") && q.Has("server"):
 			err = api.Errorf(api.CodeInvalid, "use either the node or the server parameter, not both")
 		case q.Has("node"):
@@ -54,7 +55,8 @@ func (s *Server) serveServerMetrics(w http.ResponseWriter, r *http.Request, name
 	id := nameOrID
 	if id != s.serverID { // A server that is still joining is not in its own Raft configuration.
 		var err error
-		if id, err = s.backend.Replica.FindServer(nameOrID); err != nil {
+		id, err = s.backend.Replica.FindServer(nameOrID)
+		if err != nil {
 			return err
 		}
 	}
@@ -127,7 +129,8 @@ func readNodeMetrics(r io.Reader, encoding string) (_ []byte, err error) {
 	switch encoding {
 	case "":
 	case "gzip":
-		if plain, err = gzip.NewReader(plain); err != nil {
+		plain, err = gzip.NewReader(plain)
+		if err != nil {
 			return nil, err
 		}
 	default:

@@ -32,7 +32,8 @@ func restrictAccess(next http.Handler, name string) http.Handler {
 		} else if r.ContentLength != 0 {
 			r.Body = http.MaxBytesReader(w, newTimedBody(w, r), maxPostBytes)
 		}
-		switch err := checkHostAndOrigin(r, name); {
+		err := checkHostAndOrigin(r, name)
+		switch {
 		case err != nil:
 			httpio.WriteError(w, err)
 			return

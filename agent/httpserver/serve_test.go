@@ -78,7 +78,8 @@ func TestInternalRoutesAreRejected(t *testing.T) {
 	if len(passed) > 0 {
 		t.Errorf("%v passed", passed)
 	}
-	if ask(h, "GET", "/v1/jobs/dispatch", ""); len(passed) != 1 {
+	ask(h, "GET", "/v1/jobs/dispatch", "")
+	if len(passed) != 1 {
 		t.Error("a job named like an internal route was rejected")
 	}
 }

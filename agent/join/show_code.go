@@ -42,7 +42,8 @@ func (j *Joiner) withCode(ctx context.Context, servers []string) error {
 	switch {
 	case errors.Is(err, identity.ErrUnknownRoot):
 		c.JoinCode = nil
-		if c.rootChanges++; c.rootChanges >= maxRootChanges {
+		c.rootChanges++
+		if c.rootChanges >= maxRootChanges {
 			return intercepted("the server's root certificate keeps changing")
 		}
 	case fresh && errors.Is(err, ErrWaiting):

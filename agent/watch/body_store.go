@@ -59,7 +59,8 @@ func (s *bodyStore) acquire(response []byte) *body {
 func (s *bodyStore) release(b *body) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if b.feeds--; b.feeds == 0 {
+	b.feeds--
+	if b.feeds == 0 {
 		delete(s.bodies, b.hash)
 	}
 }

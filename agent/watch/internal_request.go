@@ -30,7 +30,8 @@ func (h *Hub) get(ctx context.Context, caller api.Caller, target *url.URL, conte
 	w := &responseWriter{header: http.Header{}, contentType: contentType, receive: receive, abort: cancel}
 	defer func() {
 		// Handlers panic to abort a response. Normally, net/http recovers from that.
-		switch v := recover(); {
+		v := recover()
+		switch {
 		case w.err != nil:
 			err = w.err
 		case v == http.ErrAbortHandler || ctx.Err() != nil:

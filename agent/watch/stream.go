@@ -23,7 +23,8 @@ func (s *socket) stream(ctx context.Context, id uint32, target *url.URL) {
 		defer close(chunks)
 		unterminated := 0
 		_, err = s.hub.get(ctx, s.caller, target, contentTypeNDJSON, func(p []byte) error {
-			if unterminated += len(p); unterminated > maxBodySize {
+			unterminated += len(p)
+			if unterminated > maxBodySize {
 				return api.Errorf(api.CodeTooLarge, "the stream has a line longer than %d MiB", maxBodySize>>20)
 			}
 			if end := bytes.LastIndexByte(p, '\n'); end >= 0 {

@@ -93,21 +93,25 @@ func (f field) parse(part string) (set uint64, err error) {
 	span, stepText, stepped := strings.Cut(part, "/")
 	step := 1
 	if stepped {
-		if step, err = strconv.Atoi(stepText); err != nil || step < 1 || step > f.max {
+		step, err = strconv.Atoi(stepText)
+		if err != nil || step < 1 || step > f.max {
 			return 0, fmt.Errorf("%s %.40q: the step must be between 1 and %d", f.name, part, f.max)
 		}
 	}
 	from, to := f.min, f.max
 	if span != "*" {
 		first, last, ranged := strings.Cut(span, "-")
-		if from, err = f.value(first); err != nil {
+		from, err = f.value(first)
+		if err != nil {
 			return 0, err
 		}
-		if to = from; stepped {
+		to = from
+		if stepped {
 			to = f.max
 		}
 		if ranged {
-			if to, err = f.value(last); err != nil {
+			to, err = f.value(last)
+			if err != nil {
 				return 0, err
 			}
 		}

@@ -83,7 +83,8 @@ func TestNext(t *testing.T) {
 		}
 		at := instantOf(t, c.after)
 		for _, want := range strings.Fields(c.want) {
-			if at = s.Next(at, zone(t, c.zone)); !at.Equal(instantOf(t, want)) {
+			at = s.Next(at, zone(t, c.zone))
+			if !at.Equal(instantOf(t, want)) {
 				t.Errorf("%s in %s after %s is due at %s, want %s", c.line, c.zone, c.after, at.Format(time.RFC3339),
 					want)
 			}

@@ -170,7 +170,8 @@ func (r *Reader) followAll(ctx context.Context, status *api.JobStatus) error {
 		}
 		request.Tail = -1 // show the full log for instances that start later
 		var err error
-		if status, index, err = r.next(ctx, index); err != nil {
+		status, index, err = r.next(ctx, index)
+		if err != nil {
 			return err
 		}
 	}

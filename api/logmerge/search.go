@@ -61,7 +61,8 @@ func mergeAll(parts []Found, yield func(api.LogEntry) bool) {
 			return
 		}
 		var more bool
-		if c.head, more = c.next(); !more {
+		c.head, more = c.next()
+		if !more {
 			open = slices.DeleteFunc(open, func(o *cursor) bool { return o == c })
 		}
 	}

@@ -43,7 +43,8 @@ func ColorLength[T string | []byte](text T) int {
 		return 0
 	}
 	for i := 2; i < len(text); i++ {
-		switch c := text[i]; {
+		c := text[i]
+		switch {
 		case c == 'm' || c == 'K':
 			return i + 1
 		case c != ';' && c != ':' && (c < '0' || c > '9'):

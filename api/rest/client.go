@@ -71,7 +71,8 @@ func newClient(addresses, defaultPort string) (c *Client, hosts []string, err er
 		if err != nil {
 			return nil, nil, err
 		}
-		if hosts = append(hosts, u.Host); len(hosts) == 1 {
+		hosts = append(hosts, u.Host)
+		if len(hosts) == 1 {
 			c.address = u.String() // This escapes the zone in an IPv6 address.
 			c.dialer.host = u.Host
 		}

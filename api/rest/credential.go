@@ -30,7 +30,8 @@ func NewTokenClient(address string, credential Credential) (*Client, error) {
 		return nil, api.Errorf(api.CodeInvalid, "tokens are only sent over TLS: use a host name instead of %s", address)
 	}
 	if credential.Pin == "" {
-		if credential.Pin, err = identity.TokenPin(credential.Secret); err != nil {
+		credential.Pin, err = identity.TokenPin(credential.Secret)
+		if err != nil {
 			return nil, api.Errorf(api.CodeInvalid, "%w", err)
 		}
 	}

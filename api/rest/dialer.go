@@ -46,7 +46,8 @@ func (d *dialer) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 		return nil, err
 	}
 	// The agent may have been starting up during the first attempt.
-	if conn, err = d.dialLocal(ctx); !errors.Is(err, local.ErrNoSocket) {
+	conn, err = d.dialLocal(ctx)
+	if !errors.Is(err, local.ErrNoSocket) {
 		return conn, err
 	}
 	return nil, api.Errorf(api.CodeUnauthenticated, "you are not logged in to %s: %s", d.host, howToLogIn)
@@ -103,10 +104,12 @@ func (d *dialer) dialAgent(ctx context.Context) (net.Conn, error) {
 
 // greet connects to the agent's socket and determines what kind of agent it is.
 func (d *dialer) greet(ctx context.Context) (conn net.Conn, agent LocalAgent, err error) {
-	if conn, err = d.dialAgent(ctx); err != nil {
+	conn, err = d.dialAgent(ctx)
+	if err != nil {
 		return nil, agent, err
 	}
-	if agent, err = ReadLocalAgent(conn); err != nil {
+	agent, err = ReadLocalAgent(conn)
+	if err != nil {
 		conn.Close()
 		return nil, agent, err
 	}
@@ -148,7 +151,8 @@ func dialTLS(ctx context.Context, addr string, config *tls.Config) (net.Conn, er
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	conn := tls.Client(raw, config)
-	if err = conn.HandshakeContext(ctx); err == nil {
+	err = conn.HandshakeContext(ctx)
+	if err == nil {
 		return conn, nil
 	}
 	raw.Close()

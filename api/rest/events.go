@@ -47,7 +47,8 @@ func (c *Client) Events(ctx context.Context, r api.EventRequest, handle func(api
 	marked := false
 	for lines := json.NewDecoder(bufio.NewReader(body)); ; {
 		line := EventLine{EventView: &api.EventView{}}
-		switch err := lines.Decode(&line); {
+		err := lines.Decode(&line)
+		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case errors.Is(err, io.EOF) && !r.Follow && marked && len(batch.Events) == 0:

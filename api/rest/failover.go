@@ -81,7 +81,8 @@ func (l *serverList) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 		dials.Go(func() {
 			defer next()
 			s := l.servers[pos]
-			switch conn, err := dialTLS(ctx, s.address, l.tls); {
+			conn, err := dialTLS(ctx, s.address, l.tls)
+			switch {
 			case err != nil:
 				failures[pos] = err
 			case winner.CompareAndSwap(nil, &serverConn{conn, s}):

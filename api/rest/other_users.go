@@ -35,8 +35,10 @@ func (t *otherUserTransport) RoundTrip(r *http.Request) (*http.Response, error) 
 	if mayContainSecrets(r) {
 		return nil, api.Errorf(api.CodeForbidden, "refusing to send a request that may contain secrets: %w", err)
 	}
-	if r = r.Clone(r.Context()); r.GetBody != nil { // The first attempt closed the request body.
-		if r.Body, err = r.GetBody(); err != nil {
+	r = r.Clone(r.Context())
+	if r.GetBody != nil { // The first attempt closed the request body.
+		r.Body, err = r.GetBody()
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -54,7 +54,8 @@ func (t *rereadingTransport) RoundTrip(r *http.Request) (*http.Response, error) 
 	t.current.Store(&bearer)
 	r = r.Clone(r.Context())
 	if r.GetBody != nil {
-		if r.Body, err = r.GetBody(); err != nil {
+		r.Body, err = r.GetBody()
+		if err != nil {
 			return nil, err
 		}
 	} else if r.Body != nil && r.Body != http.NoBody {

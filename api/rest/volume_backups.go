@@ -78,7 +78,8 @@ func (c *Client) lastUpdate(ctx context.Context, path string, request any,
 	defer resp.Body.Close()
 	for lines := json.NewDecoder(resp.Body); ; {
 		var u BackupUpdate
-		switch err := lines.Decode(&u); {
+		err := lines.Decode(&u)
+		switch {
 		case err != nil:
 			return u, cmp.Or[error](ctx.Err(), api.Errorf(api.CodeUnknown,
 				"the connection to the leader was lost before it had finished"))

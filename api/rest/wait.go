@@ -64,7 +64,8 @@ func (c *Client) waitFor(ctx context.Context, name string, version uint64) error
 	var last *api.JobStatus
 	var outage error
 	for status, err := range WatchJob(ctx, c, name) {
-		if outage = err; err != nil {
+		outage = err
+		if err != nil {
 			if last == nil || !api.IsTransient(err) {
 				return err
 			}

@@ -19,7 +19,8 @@ func UndeclaredVolumes(t *api.Task, part string, paths []string) string {
 		name := api.VolumeNameAt(t.Name, p)
 		volume := fmt.Sprintf("\n  volume %q { destination = %q }\nIf they may be lost, add this instead:", name, p)
 		unlisted := slices.IndexFunc(t.Mounts(), func(r api.VolumeRequest) bool { return r.Destination == p })
-		switch near := c.Misplaced(p); {
+		near := c.Misplaced(p)
+		switch {
 		case near != nil && near.Name == "":
 			line += fmt.Sprintf("but host path %s is at %s. If the program keeps its data in the VOLUME, change that entry of host_paths to:\n  %q\nIf the VOLUME's own files may be lost, add this to the task instead:%s", near.Source, near.Destination, near.Source+":"+p, scratch)
 		case near != nil:

@@ -103,7 +103,8 @@ func whatWouldFit(nearest *api.NodeDiagnosis) string {
 		return ""
 	}
 	action := "Change the task file and run it again, or add a suitable node."
-	switch first := nearest.Failures[0].Kind; {
+	first := nearest.Failures[0].Kind
+	switch {
 	case len(nearest.Failures) == 1 && nearest.Failures[0].Seen == reason.NodeStatus.New(string(api.NodeDown)):
 		action = "Bring the node back: check the machine and its Cube agent."
 	case first == api.FilterReady || first == api.FilterDriver:

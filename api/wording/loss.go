@@ -262,7 +262,8 @@ func LossError(losses []api.Loss) *api.Error {
 			flags = append(flags, flag)
 		}
 	}
-	if accept += strings.Join(flags, " "); slices.ContainsFunc(losses, func(l api.Loss) bool { return l.Name == "" }) {
+	accept += strings.Join(flags, " ")
+	if slices.ContainsFunc(losses, func(l api.Loss) bool { return l.Name == "" }) {
 		accept = ""
 	}
 	message := strings.Join(lines, ".\nAlso, ")

@@ -90,7 +90,8 @@ func constants(t *testing.T, dir, prefix string) map[string]string {
 				value = conversion.Args[0]
 			}
 			if text, ok := value.(*ast.BasicLit); ok && text.Kind == token.STRING {
-				if out[v.Names[0].Name], err = strconv.Unquote(text.Value); err != nil {
+				out[v.Names[0].Name], err = strconv.Unquote(text.Value)
+				if err != nil {
 					t.Fatal(err)
 				}
 			}

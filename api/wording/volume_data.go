@@ -86,7 +86,8 @@ func StartedOverAdvice(d *api.VolumeData) string {
 
 // logEnd ends a sentence about the last good backup.
 func logEnd(d *api.VolumeData) string {
-	switch at, current := api.RestorePoint(d.Backups); {
+	at, current := api.RestorePoint(d.Backups)
+	switch {
 	case current:
 		return ", and the database's log lacks at most the last " + backupAge(api.MaxLogLag) + "."
 	case at.After(api.LastGoodBackup(d.Backups).LastGood):

@@ -103,12 +103,14 @@ func (c *Cache) link(ctx context.Context, r Request, dir string) error {
 	key := r.CacheKey(api.RootNamespaceOf(r.Job))
 	slow := time.AfterFunc(time.Second, func() { r.Progress("waiting for artifact " + r.Name) })
 	err := c.locks.Wait(ctx, key, share.Each(1))
-	if slow.Stop(); err != nil {
+	slow.Stop()
+	if err != nil {
 		return err
 	}
 	defer c.locks.Release(key, 1)
 	entry := c.Path(r.Job, r.Artifact)
-	if _, err = os.Lstat(entry); errors.Is(err, fs.ErrNotExist) {
+	_, err = os.Lstat(entry)
+	if errors.Is(err, fs.ErrNotExist) {
 		err = c.fetchUnlessFailed(ctx, r)
 	}
 	if err != nil {
@@ -136,7 +138,8 @@ func (c *Cache) fetchUnlessFailed(ctx context.Context, r Request) error {
 	if err != nil {
 		return err
 	}
-	if err = c.fetchWithRetries(ctx, r); err == nil || ctx.Err() != nil {
+	err = c.fetchWithRetries(ctx, r)
+	if err == nil || ctx.Err() != nil {
 		return err
 	}
 	pause := 5 * time.Second

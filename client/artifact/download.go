@@ -63,7 +63,8 @@ func (f *fetch) fromURL(ctx context.Context, t *tree) error {
 		stall.Reset(stallTimeout)
 		n, err := response.Body.Read(p)
 		stall.Stop() // A slow disk is not the server's silence.
-		if sum.Write(p[:n]); err != nil && err != io.EOF {
+		sum.Write(p[:n])
+		if err != nil && err != io.EOF {
 			err = failed(cmp.Or(context.Cause(ctx), withoutQuotes(err)))
 		}
 		return n, err

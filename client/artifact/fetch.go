@@ -178,7 +178,8 @@ func syncTree(path string) error {
 		if err != nil || d.Type() == fs.ModeSymlink {
 			return err
 		}
-		if left--; left == 0 {
+		left--
+		if left == 0 {
 			return filepath.SkipAll
 		}
 		return syncPath(name)

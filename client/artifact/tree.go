@@ -129,7 +129,8 @@ func (t *tree) addZip(file *os.File, watch func(io.Reader) io.Reader) error {
 	content := watch(readerFunc(func(p []byte) (int, error) { return current.Read(p) }))
 	for _, entry := range archive.File {
 		var target []byte
-		if current, err = entry.Open(); err == nil && entry.Mode().Type() == fs.ModeSymlink {
+		current, err = entry.Open()
+		if err == nil && entry.Mode().Type() == fs.ModeSymlink {
 			target, err = io.ReadAll(io.LimitReader(content, maxPath+1))
 		}
 		if err != nil {
@@ -221,7 +222,8 @@ func badLink(name string) error {
 }
 
 func (t *tree) count() error {
-	if t.entries++; t.entries > maxEntries || len(t.links) > maxLinks {
+	t.entries++
+	if t.entries > maxEntries || len(t.links) > maxLinks {
 		return refuse("the archive has more than %d entries or %d links", maxEntries, maxLinks)
 	}
 	return t.disk.fits(entryCost)

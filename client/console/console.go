@@ -83,7 +83,8 @@ func (s *Service) attach(ctx context.Context, id api.ID, session *driver.Console
 	for {
 		var changed <-chan struct{}
 		failure := s.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) {
-			switch a, c := r.Allocation(id), s.consoles[id]; {
+			a, c := r.Allocation(id), s.consoles[id]
+			switch {
 			case a != nil && (a.Ended() || a.StopReason() != ""), c != nil && c.session != nil:
 				err = api.Errorf(api.CodeConflict, "the container has already been used or stopped")
 			case c != nil:

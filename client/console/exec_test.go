@@ -11,7 +11,8 @@ import (
 func TestExecSessionsAreShared(t *testing.T) {
 	var s Service
 	t.Cleanup(func() {
-		if s.Wait(); s.Active() {
+		s.Wait()
+		if s.Active() {
 			t.Error("closed sessions still count")
 		}
 	})

@@ -67,7 +67,8 @@ func readCard(file string) (c card, err error) {
 	}
 	for line := range strings.Lines(string(text)) {
 		key, value, _ := strings.Cut(line, ":")
-		switch value = strings.TrimSpace(value); strings.TrimSpace(key) {
+		value = strings.TrimSpace(value)
+		switch strings.TrimSpace(key) {
 		case "Model":
 			// Strip the vendor name, which is reported as a separate attribute.
 			c.model = strings.TrimPrefix(value, "NVIDIA ")

@@ -47,7 +47,8 @@ func (l *Locks) Lock(ctx context.Context, k Key) (unlock func(), err error) {
 func (l *Locks) release(k Key, entry *lock) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if entry.users--; entry.users == 0 {
+	entry.users--
+	if entry.users == 0 {
 		delete(l.locks, k)
 	}
 }

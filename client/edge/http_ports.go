@@ -40,7 +40,8 @@ func (s *Supervisor) listenHTTP() error {
 
 func (s *Supervisor) choosePorts(running socketFiles) (err error) {
 	in := &s.cfg.Ingress
-	if in.HTTPPort, err = s.choosePort(schemeHTTP, in.HTTPPort, 80, running); err == nil {
+	in.HTTPPort, err = s.choosePort(schemeHTTP, in.HTTPPort, 80, running)
+	if err == nil {
 		in.HTTPSPort, err = s.choosePort(schemeHTTPS, in.HTTPSPort, 443, running)
 	}
 	return err

@@ -20,7 +20,8 @@ func TestIdleNodeReportsAnOverlappingNetwork(t *testing.T) {
 	for route, want := range map[string]bool{"128.0.0.0/1": false, "198.18.0.0/16": true} {
 		netnstest.Sh(t, "ip route flush dev vpn; ip route add %s dev vpn", route)
 		n := &api.Node{Attributes: map[string]string{}}
-		if s.Fingerprint(n); strings.Contains(n.Attributes["edge.trouble"], "overlaps") != want {
+		s.Fingerprint(n)
+		if strings.Contains(n.Attributes["edge.trouble"], "overlaps") != want {
 			t.Errorf("with a route to %s, got %v", route, n.Attributes)
 		}
 	}

@@ -139,7 +139,8 @@ func (p *process) start(ctx context.Context, in *startup) error {
 // listenControl listens on the socket that the agent has bound. The kernel's peer credentials identify the process that
 // called listen, so the agent can get our PID without having to trust us.
 func (p *process) listenControl() (_ *net.UnixListener, err error) {
-	if p.ownSocket, err = os.Stat("../" + nextSocketFile); err != nil {
+	p.ownSocket, err = os.Stat("../" + nextSocketFile)
+	if err != nil {
 		return nil, err
 	}
 	if err := unix.Listen(controlFD, unix.SOMAXCONN); err != nil {

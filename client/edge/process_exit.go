@@ -52,7 +52,8 @@ func (p *process) socketOwner() socketOwner {
 	if info, err := os.Stat("../" + nextSocketFile); err == nil && os.SameFile(info, p.ownSocket) {
 		return thisProcess
 	}
-	switch info, err := os.Stat("../" + socketFile); {
+	info, err := os.Stat("../" + socketFile)
+	switch {
 	case errors.Is(err, os.ErrNotExist):
 		return noProcess
 	case err == nil && !os.SameFile(info, p.ownSocket):

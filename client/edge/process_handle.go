@@ -29,7 +29,8 @@ func attach(dir string) (*handle, *status, error) {
 		h.process, _ = os.FindProcess(peer.PID) // holds a pidfd, so a reused PID is never signaled
 	}
 	var first *status
-	if err = send(peer, request{Method: methodWatch}); err == nil {
+	err = send(peer, request{Method: methodWatch})
+	if err == nil {
 		first, err = h.next()
 	}
 	if err != nil {

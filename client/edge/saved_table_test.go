@@ -26,11 +26,13 @@ func TestSavedTable(t *testing.T) {
 	if err := s.writeTable(saved); err != nil {
 		t.Fatal(err)
 	}
-	if s.loadTable(); !reflect.DeepEqual(s.table.Update, want) {
+	s.loadTable()
+	if !reflect.DeepEqual(s.table.Update, want) {
 		t.Errorf("got %+v, want %+v", s.table.Update, want)
 	}
 	s.cfg.Key = seal.NewKey()
-	if s.loadTable(); s.table.Update != nil {
+	s.loadTable()
+	if s.table.Update != nil {
 		t.Error("a node with a new identity loaded the old table")
 	}
 }

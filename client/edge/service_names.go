@@ -69,7 +69,8 @@ func listenNames(c namesConfig) (*serviceNames, error) {
 	n := &serviceNames{namesConfig: c}
 	var err error
 	n.destinations.table = c.Table
-	if n.destinations.Conntrack, err = vip.OpenConntrack(); err != nil {
+	n.destinations.Conntrack, err = vip.OpenConntrack()
+	if err != nil {
 		return nil, err
 	}
 	if err := n.reconcile(); err != nil {
@@ -108,7 +109,8 @@ func (n *serviceNames) run(ctx context.Context) {
 		if n.ipv6.Load() {
 			serve6()
 		}
-		if signal.Pause(ctx, repairInterval); ctx.Err() != nil {
+		signal.Pause(ctx, repairInterval)
+		if ctx.Err() != nil {
 			return
 		}
 		n.countKernelRefusals()

@@ -115,7 +115,8 @@ func sendSockets(conn *net.UnixConn, all map[string]syscall.Conn) error {
 		var record [keySize]byte
 		copy(record[:], key)
 		_, _, err = conn.WriteMsgUnix(record[:], unix.UnixRights(int(f.Fd())), nil)
-		if err = errors.Join(err, f.Close()); err != nil {
+		err = errors.Join(err, f.Close())
+		if err != nil {
 			return err
 		}
 	}

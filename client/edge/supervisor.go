@@ -76,7 +76,8 @@ type Supervisor struct {
 // Open reattaches to the edge process if one is running and, on an edge node, opens the listening ports. The caller
 // must hold the directory lock.
 func (s *Supervisor) Open(cfg Config) (err error) {
-	if s.build, err = buildID(cfg.Executable); err != nil {
+	s.build, err = buildID(cfg.Executable)
+	if err != nil {
 		return fmt.Errorf("failed to find the binary for the edge process: %w", err)
 	}
 	s.cfg = cfg
@@ -187,7 +188,8 @@ func (s *Supervisor) start(ctx context.Context, in startup, listeners socketFile
 		s.current.conn.Close()
 	}
 	h, first, err := attach(s.cfg.Dir)
-	if s.current = h; err != nil {
+	s.current = h
+	if err != nil {
 		return err
 	}
 	s.log.Info("started the edge process", "log", s.LogPath())
@@ -209,7 +211,8 @@ func (s *Supervisor) watch(ctx context.Context) {
 	watching, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stopping.Go(func() {
-		if s.waitFor(watching, s.outdated); watching.Err() == nil {
+		s.waitFor(watching, s.outdated)
+		if watching.Err() == nil {
 			s.stopOutdated()
 		}
 	})

@@ -38,7 +38,8 @@ func (s *Supervisor) Attach(ctx context.Context, m driver.Member, taken []netip.
 	settled = func() { s.change(func() { s.settled[m.Key] = time.Now() }) }
 	// A process that is restarting is no reason for an instance to fail.
 	for deadline := time.Now().Add(callTimeout); ; signal.Pause(ctx, restartInterval) {
-		if err = s.sendNetwork(ctx); err == nil {
+		err = s.sendNetwork(ctx)
+		if err == nil {
 			break
 		}
 		if ctx.Err() != nil || time.Now().After(deadline) {

@@ -104,7 +104,8 @@ func (s *Supervisor) Bridge(ctx context.Context) (bridge *driver.Bridge, err err
 			bridge = &driver.Bridge{Name: block.Bridge(), Subnet: block.Prefix(),
 				Subnet6: vip.IPv6Prefix(block.Prefix())}
 		case s.blockErr != nil:
-			if err = s.blockErr; unsupported(err) || s.cfg.Dev {
+			err = s.blockErr
+			if unsupported(err) || s.cfg.Dev {
 				err = s.withoutRules(s.blockProblem)
 			}
 		case current:

@@ -267,7 +267,8 @@ func (n *Node) fingerprintDevices(all bool) {
 	}
 	var found foundDevices
 	var err error
-	if found.groups, err = n.cfg.Devices(); err != nil {
+	found.groups, err = n.cfg.Devices()
+	if err != nil {
 		found.problem = err.Error()
 	}
 	n.mu.Lock()

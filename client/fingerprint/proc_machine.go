@@ -55,7 +55,8 @@ func read[T any](parse func(string) (*T, error), path string) (out *T, err error
 			out, err = nil, fmt.Errorf("failed to read %s: unexpected format: %v", path, p)
 		}
 	}()
-	if out, err = parse(path); err != nil {
+	out, err = parse(path)
+	if err != nil {
 		return nil, fmt.Errorf("failed to read %s: %w", path, err)
 	}
 	return out, nil
@@ -103,7 +104,8 @@ func (m *procMachine) addOptional(attrs map[string]string) {
 	if b, err := os.ReadFile(m.path("etc/os-release")); err == nil {
 		for line := range strings.Lines(string(b)) {
 			key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
-			switch value = strings.Trim(value, `"'`); key {
+			value = strings.Trim(value, `"'`)
+			switch key {
 			case "ID":
 				attrs["os.name"] = value
 			case "VERSION_ID":

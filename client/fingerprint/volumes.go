@@ -59,7 +59,8 @@ func (n *Node) FingerprintHostPaths(t *api.Task) {
 		info, err := os.Stat(p.Source)
 		special := err == nil && !info.IsDir() && !info.Mode().IsRegular()
 		n.mu.Lock()
-		switch i := slices.Index(n.specialFiles, p.Source); {
+		i := slices.Index(n.specialFiles, p.Source)
+		switch {
 		case special && i < 0:
 			n.specialFiles = append(slices.Clip(n.specialFiles), p.Source)
 			n.RefreshSoon()

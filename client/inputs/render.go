@@ -39,7 +39,8 @@ func (s *source) Prepare(ctx context.Context, r *launch.Request, t *api.Task, di
 		return nil, err
 	}
 	p := out.placement
-	if p.Env, err = s.renderForStart(ctx, out); err != nil {
+	p.Env, err = s.renderForStart(ctx, out)
+	if err != nil {
 		return nil, err
 	}
 	if out.servers != nil {
@@ -114,7 +115,8 @@ func (s *source) gather(ctx context.Context, r *launch.Request, t *api.Task, dir
 	}
 	p := launch.Placement{Node: s.cfg.Node.Describe(), Owner: s.cfg.Drivers.Owner(), ID: r.ID, Dir: dir}
 	if len(out.inputs.Templates) > 0 {
-		if out.dir, err = s.openFiles(r, t, p); err != nil {
+		out.dir, err = s.openFiles(r, t, p)
+		if err != nil {
 			return nil, err
 		}
 		out.mounts, p.SecretsDir = mountFiles(out.dir, out.inputs.Templates, t.Driver)
@@ -130,7 +132,8 @@ func (s *source) gather(ctx context.Context, r *launch.Request, t *api.Task, dir
 // templates returns the templates with their rendered content in the Data field. The caller must hold source.turn.
 func (out *rendered) templates() (files []api.Template, err error) {
 	for _, f := range out.inputs.Templates {
-		if f.Data, err = out.values.render("template "+f.Destination, f.Data, f.Sensitive); err != nil {
+		f.Data, err = out.values.render("template "+f.Destination, f.Data, f.Sensitive)
+		if err != nil {
 			return nil, launch.PermanentFailure(err)
 		}
 		files = append(files, f)
@@ -173,7 +176,8 @@ func (s *source) openFiles(r *launch.Request, t *api.Task, p launch.Placement) (
 			return nil, launch.PermanentFailure(launch.ErrRenderedTooLarge)
 		}
 		var err error
-		if reader, err = users.UserID(user); err != nil {
+		reader, err = users.UserID(user)
+		if err != nil {
 			return nil, launch.PermanentFailure(err)
 		}
 	}
@@ -268,7 +272,8 @@ func (s *source) refreshFiles(ctx context.Context, r launch.Request, containers 
 		}
 	}
 	for i := range containers {
-		if r.Instance = &containers[i]; r.Instance.Stage != instance.StageRunning {
+		r.Instance = &containers[i]
+		if r.Instance.Stage != instance.StageRunning {
 			continue
 		}
 		out, err := s.gather(ctx, &r, t, dir)
@@ -307,7 +312,8 @@ func (s *source) update(ctx context.Context, out *rendered) (restart string, err
 		return "", err
 	}
 	for _, f := range files {
-		switch changed := out.dir.Differs(f.Destination, []byte(f.Data)); {
+		changed := out.dir.Differs(f.Destination, []byte(f.Data))
+		switch {
 		case changed && f.ChangeMode == api.ChangeRestart && out.substituted:
 			continue // A rolling update delivers the new value. Don't restart all instances at once.
 		case changed && f.ChangeMode == api.ChangeRestart:

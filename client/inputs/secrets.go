@@ -109,7 +109,8 @@ func (c *cachedSecrets) redact(text string) string {
 	var found []string
 	for _, value := range c.values() {
 		for _, part := range append(strings.Split(value, "\n"), value) {
-			if part = strings.TrimSpace(part); len(part) >= minRedacted && strings.Contains(text, part) {
+			part = strings.TrimSpace(part)
+			if len(part) >= minRedacted && strings.Contains(text, part) {
 				found = append(found, part)
 			}
 			if len(part) <= minRedactedPrefix {

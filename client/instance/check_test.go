@@ -72,7 +72,8 @@ func TestStaleProbesAreIgnored(t *testing.T) {
 	none := &Policy{Restart: api.DefaultRestart()}
 	a.Version = 3
 	a.dueChecks(none, at(4))
-	if a = step(a, Tick{}, none, at(4)); a.Status.Health != api.HealthHealthy || a.health != nil {
+	a = step(a, Tick{}, none, at(4))
+	if a.Status.Health != api.HealthHealthy || a.health != nil {
 		t.Error("an instance without checks is not healthy")
 	}
 }

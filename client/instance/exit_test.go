@@ -57,7 +57,8 @@ func TestNeverRestartsOnlyAppliesToTheProgram(t *testing.T) {
 		goneExit(at(1)):                                     api.PhasePending,
 	} {
 		a := run(0)
-		if a = step(a, Exited{Key: a.Key(), Exit: x}, p, at(1)); a.Status.Phase != want {
+		a = step(a, Exited{Key: a.Key(), Exit: x}, p, at(1))
+		if a.Status.Phase != want {
 			t.Errorf("%+v: %s, want %s", x, a.Status.Phase, want)
 		}
 	}

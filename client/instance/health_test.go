@@ -137,13 +137,16 @@ func TestHealthWithoutChecks(t *testing.T) {
 	if probe != nil || !wake.Equal(at(5)) || a.health != nil {
 		t.Errorf("probes %v, wakes at %v", probe, wake)
 	}
-	if a = step(a, Tick{}, p, at(4)); a.Status.Health != api.HealthUnknown {
+	a = step(a, Tick{}, p, at(4))
+	if a.Status.Health != api.HealthUnknown {
 		t.Error("healthy after four seconds")
 	}
-	if a = step(a, Tick{}, p, at(5)); a.Status.Health != api.HealthHealthy || a.Status.Seq != 6 {
+	a = step(a, Tick{}, p, at(5))
+	if a.Status.Health != api.HealthHealthy || a.Status.Seq != 6 {
 		t.Errorf("%+v", a.Status)
 	}
-	if _, wake = a.dueChecks(p, at(5)); !wake.IsZero() {
+	_, wake = a.dueChecks(p, at(5))
+	if !wake.IsZero() {
 		t.Errorf("unexpected wakeup at %v for a healthy instance without checks", wake)
 	}
 	a = step(a, Exited{Key: a.Key(), Exit: driver.Exit{Code: 1, FinishedAt: at(9)}}, p, at(9))
@@ -152,7 +155,8 @@ func TestHealthWithoutChecks(t *testing.T) {
 	}
 	now := &Policy{Restart: api.DefaultRestart()}
 	b := with(run(0), func(a *State) { a.Stage, a.Status.Phase = StageStarting, api.PhasePreparing })
-	if b = step(b, Started{Handle: run(0).Instance, At: at(1)}, now, at(1)); b.Status.Health != api.HealthHealthy {
+	b = step(b, Started{Handle: run(0).Instance, At: at(1)}, now, at(1))
+	if b.Status.Health != api.HealthHealthy {
 		t.Error("min_healthy_time = 0 is healthy at once")
 	}
 }
@@ -187,7 +191,8 @@ func TestRouting(t *testing.T) {
 		before := a.Status
 		a.health = nil // as after a restart of the agent
 		a.dueChecks(p, at(20))
-		if a = step(a, Tick{}, p, at(20)); a.Status != before {
+		a = step(a, Tick{}, p, at(20))
+		if a.Status != before {
 			t.Errorf("%s: a restart of the agent changed %+v to %+v", c.name, before, a.Status)
 		}
 		a = step(a, Probed{Key: a.Key(), Version: 1, Began: at(21)}, p, at(21))
@@ -203,7 +208,8 @@ func TestStartTimeFollowsClockBack(t *testing.T) {
 		Status: model.AllocationStatus{Phase: api.PhaseRunning, StartedAt: now.Add(5 * time.Hour).UnixMilli()}}
 	p := NewPolicy(&api.Job{Type: api.JobService}, api.DefaultTask("web"), false)
 	a = step(a, Tick{}, p, now)
-	if a = step(a, Tick{}, p, now.Add(time.Minute)); a.Status.Health != api.HealthHealthy {
+	a = step(a, Tick{}, p, now.Add(time.Minute))
+	if a.Status.Health != api.HealthHealthy {
 		t.Errorf("a minute after the clock was set back: %+v", a.Status)
 	}
 }

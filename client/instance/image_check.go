@@ -30,7 +30,8 @@ func (p *Policy) ForImage(a *Allocation) *Policy {
 		return p
 	}
 	var c api.Check
-	switch image := a.s.image; {
+	image := a.s.image
+	switch {
 	case image.Key != a.Key():
 		c = api.DefaultCheck(p.Checks[0].Name)
 		c.Type = api.CheckImage

@@ -16,7 +16,8 @@ func TestImageCheck(t *testing.T) {
 	base := NewPolicy(&api.Job{Type: api.JobService, Tasks: []*api.Task{task}}, task, false)
 	inspected := func(found *api.Check) (*Allocation, *Policy) {
 		a := &Allocation{run(0)}
-		if Step(a, Tick{}, base.ForImage(a), at(9)); a.Status().Health != api.HealthUnknown {
+		Step(a, Tick{}, base.ForImage(a), at(9))
+		if a.Status().Health != api.HealthUnknown {
 			t.Errorf("the instance is %s before its image is known", a.Status().Health)
 		}
 		Step(a, ImageInspected{Key: a.Key(), Check: found}, base.ForImage(a), at(9))
@@ -37,7 +38,8 @@ func TestImageCheck(t *testing.T) {
 	for i, want := range []api.HealthStatus{api.HealthUnknown, api.HealthUnhealthy} { // Docker first asks after 30s.
 		now := at(29 + i)
 		Step(a, ScheduleChecks{}, p, now)
-		if Step(a, Probed{Key: a.Key(), Version: 1, Began: now, Failure: "no"}, p, now); a.Status().Health != want {
+		Step(a, Probed{Key: a.Key(), Version: 1, Began: now, Failure: "no"}, p, now)
+		if a.Status().Health != want {
 			t.Errorf("after failure %d, the instance is %s, want %s", i+1, a.Status().Health, want)
 		}
 	}

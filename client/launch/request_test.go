@@ -107,7 +107,8 @@ func TestDispatch(t *testing.T) {
 	if err != nil || len(got.Volumes) != 0 || got.Env["CUBE_PAYLOAD_FILE"] != "/data/alloc/id7/dispatch/photo.json" {
 		t.Errorf("raw_exec: %v, %+v in %q", err, got.Volumes, got.Env["CUBE_PAYLOAD_FILE"])
 	}
-	if _, err = Configure(&api.Job{}, a, task, Placement{Node: n, ID: "id7", Dir: "/data/alloc/id7"}); err == nil {
+	_, err = Configure(&api.Job{}, a, task, Placement{Node: n, ID: "id7", Dir: "/data/alloc/id7"})
+	if err == nil {
 		t.Error("an undefined variable was resolved")
 	}
 }
@@ -238,7 +239,8 @@ func TestConfigureHook(t *testing.T) {
 		t.Errorf("unexpected environment: %v", c.Env)
 	}
 	p.Kind = api.KindPrestart
-	if c, err = ConfigureHook(&api.Job{}, &a, &m, task, &p, Placement{Node: node, ID: "7", Dir: "/dir"}); err != nil ||
+	c, err = ConfigureHook(&api.Job{}, &a, &m, task, &p, Placement{Node: node, ID: "7", Dir: "/dir"})
+	if err != nil ||
 		c.NetworkOf != "" {
 		t.Errorf("prestart hook joined network %q, %v", c.NetworkOf, err)
 	}

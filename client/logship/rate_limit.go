@@ -132,7 +132,8 @@ func (s *sender) postpone(job jobKey, limited *rateLimited) {
 // firstEntries returns as many entries as fit in the given number of bytes, but at least one.
 func firstEntries(entries []entry, bytes int) []entry {
 	for i, e := range entries {
-		if bytes -= e.size(); bytes < 0 {
+		bytes -= e.size()
+		if bytes < 0 {
 			return entries[:max(i, 1)]
 		}
 	}

@@ -42,7 +42,8 @@ func newProgram(t *testing.T) *program {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if p.output, err = transcript.NewWriter(root, 1<<20, 2); err != nil {
+	p.output, err = transcript.NewWriter(root, 1<<20, 2)
+	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { p.output.Close(); root.Close() })

@@ -111,7 +111,8 @@ func writeSyslog(w *bufio.Writer, l line) {
 	for text := l.text; ; {
 		first, rest := cutText(text, maxSyslogMessage-len(header))
 		fmt.Fprintf(w, "%d %s%s", len(header)+len(first), header, first)
-		if text = rest; text == "" {
+		text = rest
+		if text == "" {
 			return
 		}
 	}

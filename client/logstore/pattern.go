@@ -63,7 +63,8 @@ func requiredLiterals(re *syntax.Regexp) (literals []*syntax.Regexp) {
 	case syntax.OpAlternate:
 		for _, sub := range re.Sub {
 			found := requiredLiterals(sub)
-			if literals = append(literals, found...); found == nil || len(literals) > maxNeedles {
+			literals = append(literals, found...)
+			if found == nil || len(literals) > maxNeedles {
 				return nil
 			}
 		}

@@ -310,7 +310,8 @@ func (s *Store) Purge(name string, before uint64) (err error) {
 		if f.Created >= before || err != nil {
 			return false
 		}
-		if err = os.RemoveAll(s.pathOf(f)); err == nil {
+		err = os.RemoveAll(s.pathOf(f))
+		if err == nil {
 			j.bytes -= f.charge()
 		}
 		return err == nil

@@ -43,7 +43,8 @@ func find(t testing.TB, s *Store, job string, q api.LogSearch, live ...Container
 		t.Fatal(err)
 	}
 	for e := range entries {
-		if notices += e.Message; e.Notice == "" {
+		notices += e.Message
+		if e.Notice == "" {
 			lines = append(lines, e.Text)
 		}
 	}

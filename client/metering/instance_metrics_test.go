@@ -43,7 +43,8 @@ func TestSlotCountersNeverDecrease(t *testing.T) {
 			t.Errorf("%s: got %+v, want %+v", step.what, totals.slots, want)
 		}
 	}
-	if totals.update(nil, nil); len(totals.slots)+len(totals.cpu)+len(totals.restarts) > 0 {
+	totals.update(nil, nil)
+	if len(totals.slots)+len(totals.cpu)+len(totals.restarts) > 0 {
 		t.Errorf("a slot without instances is remembered: %v, %v, %v", totals.slots, totals.cpu, totals.restarts)
 	}
 }

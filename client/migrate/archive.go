@@ -37,7 +37,8 @@ func OpenArchive(r io.Reader) (*Archive, error) {
 		return nil, unexpectedEnd(err)
 	}
 	a := &Archive{stream: stream, tar: tar.NewReader(stream)}
-	if a.Root, err = a.tar.Next(); err != nil {
+	a.Root, err = a.tar.Next()
+	if err != nil {
 		return nil, unexpectedEnd(err)
 	}
 	if a.Root.Typeflag != tar.TypeDir || path.Clean(a.Root.Name) != "." {

@@ -225,14 +225,16 @@ func ReadAttributes(file string) (map[string][]byte, error) {
 		return attributes, nil
 	}
 	buffer := make([]byte, maxAttribute)
-	if size, err = unix.Llistxattr(file, buffer); err != nil {
+	size, err = unix.Llistxattr(file, buffer)
+	if err != nil {
 		return attributes, fmt.Errorf("failed to list extended attributes: %w", err)
 	}
 	for name := range strings.SplitSeq(string(buffer[:size]), "\x00") {
 		if name == "" || name == SELinuxLabel {
 			continue
 		}
-		if size, err = unix.Lgetxattr(file, name, buffer); err != nil {
+		size, err = unix.Lgetxattr(file, name, buffer)
+		if err != nil {
 			return attributes, fmt.Errorf("failed to read attribute %.80q: %w", name, err)
 		}
 		attributes[name] = bytes.Clone(buffer[:size])

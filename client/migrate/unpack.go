@@ -83,7 +83,8 @@ func (u *unpacker) readAll() error {
 	if err != nil {
 		return unexpectedEnd(err)
 	}
-	if u.total, err = strconv.ParseInt(h.PAXRecords[recordBytes], 10, 64); err != nil ||
+	u.total, err = strconv.ParseInt(h.PAXRecords[recordBytes], 10, 64)
+	if err != nil ||
 		h.Typeflag != tar.TypeXGlobalHeader || u.total < 0 {
 		return errInvalid
 	}

@@ -66,7 +66,8 @@ func (c *Connector) attach(ctx context.Context, d driver.Driver, cfg *driver.Con
 	sandboxed := api.TraitsOf(d.Name()).Sandboxed
 	// A node may only find out that its kernel rejects the rules when it starts its first instance.
 	if cfg.Restricted || sandboxed {
-		switch bridge, err := c.cfg.PrivateNetwork.Bridge(ctx); {
+		bridge, err := c.cfg.PrivateNetwork.Bridge(ctx)
+		switch {
 		case bridge == nil && sandboxed:
 			return nil, cmp.Or(err, errors.New("the node can't set up a sandbox's firewall. See 'cube node status'"))
 		case bridge == nil:

@@ -22,7 +22,8 @@ func SharingFeature() *runner.Feature {
 
 // ownerName returns the job and the task whose network an allocation uses. The task is "" if it has its own.
 func ownerName(r *runner.Loop, a *instance.Allocation) (job, task string) {
-	switch t := r.Task(a); {
+	t := r.Task(a)
+	switch {
 	case t == nil:
 		return "", ""
 	case r.Job(a).OneOff != nil:

@@ -15,7 +15,8 @@ func TestReadyBelongsToRegistration(t *testing.T) {
 	o.SetReady(true)
 	p := o.Take()
 	o.PutBack(p)
-	if p = o.Take(); !p.Ready {
+	p = o.Take()
+	if !p.Ready {
 		t.Error("the unsent ready flag was lost")
 	}
 	o.SetReady(false) // the node registers again while the report is in flight

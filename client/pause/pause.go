@@ -101,7 +101,8 @@ func (m *Manager) PauseWriters(ctx context.Context, abort context.CancelCauseFun
 	for deadline := time.Now().Add(settleTimeout); ; {
 		var unsettled error
 		err := m.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) {
-			if unsettled = m.findWriters(r, p); unsettled == nil {
+			unsettled = m.findWriters(r, p)
+			if unsettled == nil {
 				m.pauses = append(m.pauses, p)
 				running := r.Context()
 				r.Go(func(r *runner.Handle) { m.runPause(ctx, running, p, paused, release) })
@@ -143,7 +144,8 @@ func (m *Manager) findWriters(r *runner.Loop, p *volumePause) error {
 			if c.Busy() != instance.OpNone || c.Stage() == instance.StageUnknown || m.pauseOf(r, a) != nil {
 				return unsettled
 			}
-			if handles = append(handles, c.Old()...); c.Instance() != (driver.Handle{}) {
+			handles = append(handles, c.Old()...)
+			if c.Instance() != (driver.Handle{}) {
 				handles = append(handles, c.Instance())
 			}
 		}

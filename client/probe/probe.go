@@ -245,7 +245,8 @@ func runProbe(isDefault bool, diagnose portDiagnosis, connect func() string) (fa
 			return ""
 		}
 	}
-	if failure = connect(); failure == "" {
+	failure = connect()
+	if failure == "" {
 		return ""
 	}
 	problem, _ := diagnose()

@@ -55,7 +55,8 @@ func (o *Opened) load(dir *Dir) error {
 	if err != nil {
 		return err
 	}
-	if o.Previous, err = dir.PreviousIdentities(); err != nil {
+	o.Previous, err = dir.PreviousIdentities()
+	if err != nil {
 		return err
 	}
 	st, saved, err := OpenStore(dir.statePath())
@@ -73,7 +74,8 @@ func (o *Opened) load(dir *Dir) error {
 	if err != nil {
 		return err
 	}
-	if id, err = resolveNodeID(dir, id, saved.Node); err != nil {
+	id, err = resolveNodeID(dir, id, saved.Node)
+	if err != nil {
 		if st != nil {
 			err = errors.Join(err, st.Close())
 		}

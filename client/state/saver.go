@@ -125,7 +125,8 @@ func (s *Saver) write() error {
 // save writes changes to the store, recreating the store if it is corrupt.
 func (s *Saver) save(changes *Changes) (err error) {
 	if s.st == nil {
-		if s.st, err = s.create(false); err != nil {
+		s.st, err = s.create(false)
+		if err != nil {
 			return err
 		}
 	}

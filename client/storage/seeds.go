@@ -138,7 +138,8 @@ func (s seedSource) open(ctx context.Context, layer int) (io.ReadCloser, api.Blo
 func (s seedSource) Secret(ctx context.Context, name string) (_ []byte, err error) {
 	var files []api.SecretFile
 	if s.start.Inputs != nil {
-		if files, err = s.start.Inputs.SecretFiles(ctx, s.start); err != nil {
+		files, err = s.start.Inputs.SecretFiles(ctx, s.start)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -160,7 +161,8 @@ func (d *seedDownload) Read(p []byte) (int, error) {
 	const step = 4 << 20
 	n, err := d.ReadCloser.Read(p)
 	before := d.bytes / step
-	if d.bytes += int64(n); d.bytes/step > before {
+	d.bytes += int64(n)
+	if d.bytes/step > before {
 		d.source.start.Progress(fmt.Sprintf("copying files to volume %s: %s", d.source.volume.Name,
 			api.FormatBytes(d.bytes)))
 	}

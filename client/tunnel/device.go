@@ -77,7 +77,8 @@ func (s peerSet) changesTo(wanted peerSet, moved map[wgtypes.Key]bool) peerSet {
 		}
 	}
 	for key, w := range wanted {
-		switch has, known := s[key]; {
+		has, known := s[key]
+		switch {
 		case !known || moved[key]:
 			changes[key] = w
 		case has.address != w.address || has.keepalive != w.keepalive:

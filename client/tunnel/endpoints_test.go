@@ -60,7 +60,8 @@ func TestSilentPeerGetsItsRecordedEndpointBack(t *testing.T) {
 		tunnel := &Tunnel{moved: map[wgtypes.Key]bool{},
 			peers:    map[netip.Addr]rpc.TunnelPeer{private(2): {Key: key, Endpoint: public(2), BehindNAT: c.nat}},
 			contacts: contacts{key: {peer: peer{endpoint: c.learned}, waitingSince: now.Add(-c.silent)}}}
-		if tunnel.chooseEndpoints(now); tunnel.moved[key] != c.reset {
+		tunnel.chooseEndpoints(now)
+		if tunnel.moved[key] != c.reset {
 			t.Errorf("%s: reset is %t", name, !c.reset)
 		}
 	}

@@ -90,7 +90,8 @@ func createLink(first slot) (link, error) {
 		} else if i > 0 && !s.hasFreePort() {
 			continue
 		}
-		switch err := s.create(); {
+		err := s.create()
+		switch {
 		case err == nil:
 			return s.link()
 		case !errors.Is(err, unix.EEXIST) && !errors.Is(err, unix.EBUSY):
@@ -124,7 +125,8 @@ func (s slot) create() error {
 }
 
 func openTUN(s slot, flags uint16) (fd int, err error) {
-	if fd, err = unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC, 0); err != nil {
+	fd, err = unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC, 0)
+	if err != nil {
 		return 0, fmt.Errorf("/dev/net/tun can't be opened: %w", err)
 	}
 	request, _ := unix.NewIfreq(s.String()) // only fails for long names

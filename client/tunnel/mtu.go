@@ -104,7 +104,8 @@ func hiddenMTU(ctx context.Context, to netip.Addr) int {
 		return 0
 	}
 	size := largestPing(ctx, from, to, min(mtu, ethernetMTU))
-	if _, mtu = netns.RouteTo(to); size+pingStep > min(mtu, ethernetMTU) { // A router may have told the kernel by now.
+	_, mtu = netns.RouteTo(to)
+	if size+pingStep > min(mtu, ethernetMTU) { // A router may have told the kernel by now.
 		return 0
 	}
 	return size

@@ -118,7 +118,8 @@ func (p process) call(request string, timeout time.Duration, field func(name, va
 	}
 	lines := bufio.NewScanner(io.LimitReader(watched, 64<<20))
 	for lines.Scan() {
-		switch name, value, _ := strings.Cut(lines.Text(), "="); {
+		name, value, _ := strings.Cut(lines.Text(), "=")
+		switch {
 		case name != "errno":
 			field(name, value)
 		case value == "0":

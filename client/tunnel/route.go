@@ -150,7 +150,8 @@ func (s slot) listRoutes() (own []route, err error) {
 			own = append(own, route{table: r.Table, from: prefix(r.Src), to: prefix(r.Dst)})
 		}
 	}
-	if err = cmp.Or(routesErr, rulesErr); lacksRules(err) || errors.Is(err, netlink.ErrDumpInterrupted) {
+	err = cmp.Or(routesErr, rulesErr)
+	if lacksRules(err) || errors.Is(err, netlink.ErrDumpInterrupted) {
 		return own, nil
 	}
 	return own, err

@@ -77,7 +77,8 @@ type report struct {
 // Open adopts the tunnel that an earlier agent has left, or restores it from disk. If the tunnel doesn't work, Open
 // succeeds and Fingerprint says why. The caller must hold the directory lock.
 func (t *Tunnel) Open(cfg Config) (err error) {
-	if cfg.Dir, err = absolute(cfg.Dir); err != nil {
+	cfg.Dir, err = absolute(cfg.Dir)
+	if err != nil {
 		return err
 	}
 	if cfg.Absent == "" && !mayChangeNetwork() {
@@ -179,7 +180,8 @@ func (t *Tunnel) ApplyPeers(u *rpc.PeersUpdate) (err error) {
 		if !u.Full {
 			maps.Copy(peers, t.peers)
 		}
-		if err = u.Peers.ApplyTo(peers); err != nil {
+		err = u.Peers.ApplyTo(peers)
+		if err != nil {
 			return
 		}
 		for address, p := range peers {
@@ -245,7 +247,8 @@ func (t *Tunnel) reconcile() error {
 	t.chooseEndpoints(time.Now())
 	peers := t.wantedPeers()
 	var err error
-	if t.link, err = claimLink(t.cfg.Dir, t.saved.Slot); err != nil {
+	t.link, err = claimLink(t.cfg.Dir, t.saved.Slot)
+	if err != nil {
 		if len(peers) == 0 && network.Address.IsValid() {
 			err = nil // A single node only needs its address.
 		}
@@ -285,7 +288,8 @@ func Stop(dir string) (err error) {
 	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
-	if dir, err = absolute(dir); err != nil {
+	dir, err = absolute(dir)
+	if err != nil {
 		return err
 	}
 	return remove(dir, route.unreachable)

@@ -175,7 +175,8 @@ func TestNothingIsSentInTheClear(t *testing.T) {
 	capture.SetDeadline(time.Now().Add(netnstest.Patience))
 	packet := make([]byte, 1<<16)
 	for size := 0; size < 1000; {
-		if size, err = capture.Read(packet); err != nil || bytes.Contains(packet, []byte("planted")) {
+		size, err = capture.Read(packet)
+		if err != nil || bytes.Contains(packet, []byte("planted")) {
 			t.Fatalf("got %q, %v", packet[:size], err)
 		}
 	}
@@ -197,7 +198,8 @@ func TestConnectionSurvives(t *testing.T) {
 	a, b := twoMachines(t)
 	formCluster(a, b)
 	transfer, pid := b.connect(a), a.pid()
-	if a.restartAgent(); a.pid() != pid {
+	a.restartAgent()
+	if a.pid() != pid {
 		t.Error("the new agent has replaced the process")
 	}
 	transfer()
@@ -239,7 +241,8 @@ func TestRemovedPeerIsSilent(t *testing.T) {
 	formCluster(b, c)
 	waittest.Eventually(t, "the node reports the peer", netnstest.Patience, func() error {
 		poke(private(1), private(2))
-		if a.check(); !slices.Equal(a.describe().SilentPeers(), peers[:1]) {
+		a.check()
+		if !slices.Equal(a.describe().SilentPeers(), peers[:1]) {
 			return fmt.Errorf("got %v", a.describe().Attributes)
 		}
 		return nil

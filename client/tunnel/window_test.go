@@ -13,7 +13,8 @@ func TestFullWindowWaitsButNotForDroppedPackets(t *testing.T) {
 			t.Helper()
 			start := time.Now()
 			w.enter(packets)
-			if w.wait(); time.Since(start) != want {
+			w.wait()
+			if time.Since(start) != want {
 				t.Errorf("waited for %s, want %s", time.Since(start), want)
 			}
 		}

@@ -30,7 +30,8 @@ type PauseFunc func() (resume func() error, err error)
 // Files backs up the files in dir while they are in use. Unless the policy forbids it, it then pauses the writers and
 // copies what has changed. The pause never waits for the store. The caller must cancel ctx afterward.
 func (b Backup) Files(ctx context.Context, dir string, pause PauseFunc) (*rpc.BackupResult, error) {
-	if dir = resolve(dir); isEmpty(dir) {
+	dir = resolve(dir)
+	if isEmpty(dir) {
 		return nil, errEmpty
 	}
 	ctx, abort := context.WithCancelCause(ctx)
@@ -60,14 +61,16 @@ func (f *fileBackup) passes(ctx context.Context, run *restic.Backup) error {
 		// Much may have changed during the upload. A second pass catches up at the disk's speed, which leaves little
 		// for the pause. It also brings the directories that the last pass needs into restic's cache.
 		f.spool.holdsPacks.Store(true)
-		if summary, err = f.livePass(ctx, run, summary.Snapshot, f.result.Flushed, time.Now()); err == nil {
+		summary, err = f.livePass(ctx, run, summary.Snapshot, f.result.Flushed, time.Now())
+		if err == nil {
 			summary, err = f.pausedPass(ctx, run, summary.Snapshot)
 		}
 	}
 	if err != nil || summary.Files == 0 {
 		return cmp.Or(err, errEmpty)
 	}
-	if f.result.Root, err = readRoot(f.dir); err != nil {
+	f.result.Root, err = readRoot(f.dir)
+	if err != nil {
 		return err
 	}
 	f.Progress(api.VolumeBackupProgress{Stage: api.BackupUploading})

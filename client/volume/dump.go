@@ -49,7 +49,8 @@ func dump(ctx context.Context, w io.Writer, redact func(string) string, run Dump
 	close(stdout.chunks)
 	copying.Wait()
 	var problem string
-	switch err = cmp.Or(err, copyErr); {
+	err = cmp.Or(err, copyErr)
+	switch {
 	case err != nil:
 		problem = "failed: " + err.Error()
 	case code != 0:

@@ -17,7 +17,8 @@ func TestEmpty(t *testing.T) {
 		check := func(step string, err error, want bool) {
 			t.Helper()
 			volumes := []api.NodeVolume{{Name: "data", Path: dir}}
-			if s.markEmpty(volumes); err != nil || volumes[0].Empty != want {
+			s.markEmpty(volumes)
+			if err != nil || volumes[0].Empty != want {
 				t.Fatalf("%s: got Empty = %v (%v), want %v", step, volumes[0].Empty, err, want)
 			}
 		}

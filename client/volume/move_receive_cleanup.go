@@ -32,7 +32,8 @@ func (s *Store) accept(c model.VolumeChange) error {
 			"volume %s is defined in the node's configuration and must be removed there first",
 			name)
 	}
-	switch files, err := os.ReadDir(s.path(name)); {
+	files, err := os.ReadDir(s.path(name))
+	switch {
 	case len(files) > 0:
 		return api.Errorf(api.CodeConflict, "volume %[1]s already contains other data there: choose another node, or see 'cube volume status %[1]s'", name)
 	case err != nil && !errors.Is(err, fs.ErrNotExist):

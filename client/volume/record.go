@@ -120,7 +120,8 @@ func (s *Store) loadHosted() (problems error) {
 			continue
 		}
 		var r record
-		switch err := readJSON(s.path(hostPrefix+v.Name), &r); {
+		err := readJSON(s.path(hostPrefix+v.Name), &r)
+		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			s.note(v.Name, record{CopyRecord: api.CopyRecord{ID: newID()}})
 		case err != nil:
@@ -162,7 +163,8 @@ func (s *Store) continueHistory(c model.VolumeChange) error {
 
 // changeRecord performs the steps that leave a volume's files alone.
 func (s *Store) changeRecord(c model.VolumeChange) error {
-	switch r := s.record(c.Name); {
+	r := s.record(c.Name)
+	switch {
 	case c.Step == model.VolumeContinue && s.createdBy(c):
 		return s.continueHistory(c)
 	case c.Step == model.VolumeContinue, r.ID == "", r.ID != c.Copy:

@@ -353,7 +353,8 @@ func (s *Store) install(c model.VolumeChange) (*model.VolumeDone, error) {
 }
 
 func (s *Store) replaceFiles(c model.VolumeChange) error {
-	switch r, err := s.readReplacement(phaseStaged, c.Name); {
+	r, err := s.readReplacement(phaseStaged, c.Name)
+	switch {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return err
 	case err == nil && r.Move == c.Request:

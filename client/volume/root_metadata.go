@@ -47,7 +47,8 @@ func writeRoot(dir string, root rpc.VolumeRoot) error {
 	// Set as much as possible, because keepOldFiles continues after an error.
 	modeErr := unix.Chmod(dir, root.Mode)
 	timeErr := os.Chtimes(dir, time.Time{}, root.Modified)
-	if err = cmp.Or(err, modeErr, timeErr); err != nil {
+	err = cmp.Or(err, modeErr, timeErr)
+	if err != nil {
 		return fmt.Errorf("failed to set the owner, mode and attributes of the volume's directory: %w", err)
 	}
 	return nil

@@ -170,7 +170,8 @@ func WriteSeed(ctx context.Context, dir string, l seed.Listing, source SeedSourc
 	defer root.Close()
 	missing := map[string]seed.Entry{}
 	for _, name := range l.Names() {
-		switch e := l.Entries[name]; {
+		e := l.Entries[name]
+		switch {
 		case e.Kind == seed.Dir:
 			err = root.MkdirAll(name, 0o700)
 		case e.Kind == seed.Link:

@@ -11,7 +11,8 @@ import (
 func TestUnmountedSharedDirectoryIsUnavailable(t *testing.T) {
 	dir, records := resolve(t.TempDir()), t.TempDir()
 	volumes, shared, err := Static([]Block{{Name: "nfs", Path: dir, Shared: true}})
-	if noError(t, err); len(volumes) > 0 {
+	noError(t, err)
+	if len(volumes) > 0 {
 		t.Errorf("got the volumes %+v", volumes)
 	}
 	noError(t, os.WriteFile(filepath.Join(dir, "rows"), nil, 0o600))
@@ -22,7 +23,8 @@ func TestUnmountedSharedDirectoryIsUnavailable(t *testing.T) {
 		_, err := g.FindShared(records)
 		noError(t, err, os.WriteFile(file, []byte(text), 0o600))
 		found, err := g.FindShared(records)
-		if wantError(t, err, "not mounted"); !found[0].Unavailable {
+		wantError(t, err, "not mounted")
+		if !found[0].Unavailable {
 			t.Errorf("the node offers %+v", found)
 		}
 		noError(t, os.Remove(file))

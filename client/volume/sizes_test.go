@@ -26,7 +26,8 @@ func TestSizesOnlyCountTheVolume(t *testing.T) {
 		{Name: "proc", Path: dir, System: true}}
 	s.Fill(volumes)
 	s.Measure(t.Context(), volumes)
-	if s.Fill(volumes); volumes[0].Size>>20 != 1 || volumes[1].Size != 0 {
+	s.Fill(volumes)
+	if volumes[0].Size>>20 != 1 || volumes[1].Size != 0 {
 		t.Errorf("got %+v, want 1 MiB and no size", volumes)
 	}
 }
@@ -47,7 +48,8 @@ func TestSizesOfABusySpoolAreRarelyReported(t *testing.T) {
 		}
 		n := 0
 		for minute := range int64(24 * 60) {
-			if time.Sleep(time.Minute); reports((1 + minute%2*50) << 20) {
+			time.Sleep(time.Minute)
+			if reports((1 + minute%2*50) << 20) {
 				n++
 			}
 		}

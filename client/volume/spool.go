@@ -203,7 +203,8 @@ func (s *spool) request(ctx context.Context, method, name string, body io.Reader
 	}
 	r.ContentLength = size
 	w := &recordedResponse{header: http.Header{}, status: http.StatusOK}
-	if s.next.ServeHTTP(w, r); w.status != http.StatusOK {
+	s.next.ServeHTTP(w, r)
+	if w.status != http.StatusOK {
 		text := cmp.Or(strings.TrimSpace(w.String()), http.StatusText(w.status))
 		return nil, cmp.Or(context.Cause(ctx), errors.New(text))
 	}

@@ -77,7 +77,8 @@ func (s *Store) Find() ([]api.NodeVolume, error) {
 	all, unsafe := s.guard.filter(s.static)
 	err = errors.Join(err, unsafe)
 	for _, name := range slices.Sorted(maps.Keys(s.made)) {
-		switch until, gone := s.withdrawn[name]; {
+		until, gone := s.withdrawn[name]
+		switch {
 		case s.named(name):
 			err = errors.Join(err,
 				fmt.Errorf("volume %s is overridden by a volume with the same name in the agent configuration", name))
@@ -104,7 +105,8 @@ func (s *Store) makeReady(v api.NodeVolume) error {
 	if err := s.finishReplacement(v.Name); err != nil {
 		return err
 	}
-	switch info, err := os.Stat(v.Path); {
+	info, err := os.Stat(v.Path)
+	switch {
 	case err != nil:
 		return fmt.Errorf("volume %s: %w", v.Name, err)
 	case !info.IsDir() && !v.System:

@@ -44,7 +44,8 @@ func (f *files) readEnv(path string) (text string, err error) {
 	if text, known := f.env[path]; known {
 		return text, nil
 	}
-	if text, err = f.options.ReadEnv(path); err != nil {
+	text, err = f.options.ReadEnv(path)
+	if err != nil {
 		return "", fmt.Errorf("cannot read %q: %w", f.shorten(path), err)
 	}
 	f.env[path] = text
@@ -55,7 +56,8 @@ func (f *files) readCompose(path string) (text string, err error) {
 	if text, known := f.compose[path]; known {
 		return text, nil
 	}
-	if text, err = f.options.ReadCompose(path); err != nil {
+	text, err = f.options.ReadCompose(path)
+	if err != nil {
 		return "", fmt.Errorf("cannot read %q: %w", f.shorten(path), err)
 	}
 	return text, f.add(path, text)
@@ -78,7 +80,8 @@ func (f *files) add(path, text string) error {
 func parse(text string) (roots []*yaml.Node, _ error) {
 	for decoder := yaml.NewDecoder(strings.NewReader(text)); ; {
 		var document yaml.Node
-		switch err := decoder.Decode(&document); {
+		err := decoder.Decode(&document)
+		switch {
 		case errors.Is(err, io.EOF):
 			return roots, nil
 		case err != nil:

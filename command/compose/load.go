@@ -109,13 +109,16 @@ type load struct {
 func open(o Options) (l *load, start []types.ConfigFile, err error) {
 	logrus.SetOutput(io.Discard) // compose-go would print warnings in its own format.
 	l = &load{Options: o, hostPaths: map[string]bool{}}
-	if l.dir, err = filepath.Abs(o.Dir); err != nil {
+	l.dir, err = filepath.Abs(o.Dir)
+	if err != nil {
 		return nil, nil, err
 	}
-	if l.files, err = newFiles(o); err != nil {
+	l.files, err = newFiles(o)
+	if err != nil {
 		return nil, nil, err
 	}
-	if l.variables, err = newVariables(o, l.files, l.dir); err != nil {
+	l.variables, err = newVariables(o, l.files, l.dir)
+	if err != nil {
 		return nil, nil, err
 	}
 	start, err = l.startFiles()
@@ -245,7 +248,8 @@ func (l *load) run(ctx context.Context, start []types.ConfigFile, refs *referenc
 		func(o *loader.Options) {
 			name := l.variables.setting(consts.ComposeProjectName)
 			o.SetProjectName(cmp.Or(name, loader.NormalizeProjectName(filepath.Base(dir))), name != "")
-			if o.Profiles = l.Profiles; len(o.Profiles) == 0 {
+			o.Profiles = l.Profiles
+			if len(o.Profiles) == 0 {
 				o.Profiles = strings.Fields(strings.ReplaceAll(l.variables.setting(consts.ComposeProfiles), ",", " "))
 			}
 			o.SkipResolveEnvironment = true

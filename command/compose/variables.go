@@ -79,7 +79,8 @@ func (v *variables) hide(name, value string) string {
 
 func (v *variables) substitute(text string, lookup template.Mapping) (string, error) {
 	v.scope = lookup
-	if v.marked = text; !strings.Contains(text, "$") {
+	v.marked = text
+	if !strings.Contains(text, "$") {
 		return text, nil
 	}
 	plain, err := template.Substitute(text, lookup)

@@ -45,7 +45,8 @@ func (r *Root) CopyBuild(ctx context.Context, dir, dockerfile string) (*Build, e
 	// BuildKit recognizes a context by its base name, and then only transfers what has changed.
 	b := &Build{root: r, temp: temp, Context: filepath.Join(temp, "context", filepath.Base(dir)),
 		Dockerfile: filepath.Join(temp, "file", filepath.Base(dockerfile))}
-	if err = b.copyInstructions(dir, dockerfile); err == nil {
+	err = b.copyInstructions(dir, dockerfile)
+	if err == nil {
 		err = b.copyContext(ctx, dir)
 	}
 	if err != nil {
@@ -81,7 +82,8 @@ func (b *Build) copyInstructions(dir, dockerfile string) error {
 		}
 	}
 	var err error
-	if b.ignored, err = patternmatcher.New(patterns); err != nil {
+	b.ignored, err = patternmatcher.New(patterns)
+	if err != nil {
 		return fmt.Errorf("invalid %s: %w", ignoreFile, err)
 	}
 	return nil

@@ -28,7 +28,8 @@ func (r *Root) walk(ctx context.Context, source string, covered map[string]bool,
 		name, _ := filepath.Rel(source, file) // Walk only visits what is below source.
 		name = filepath.ToSlash(name)
 		_, hidden := covered[name]
-		switch hidden = name != "." && info != nil && (hidden || r.hides(file)); {
+		hidden = name != "." && info != nil && (hidden || r.hides(file))
+		switch {
 		case hidden && info.IsDir():
 			return filepath.SkipDir
 		case hidden:
@@ -111,7 +112,8 @@ func (p *mountPacker) add(file, name string, info fs.FileInfo) error {
 		h.Linkname = filepath.ToSlash(target)
 		return p.archive.WriteHeader(h)
 	}
-	switch secret, err := p.secrets.take(file, name, info); {
+	secret, err := p.secrets.take(file, name, info)
+	switch {
 	case err != nil:
 		return err
 	case secret != nil:
@@ -122,7 +124,8 @@ func (p *mountPacker) add(file, name string, info fs.FileInfo) error {
 		return p.archive.WriteHeader(h)
 	}
 	h.Size = info.Size()
-	if p.size += h.Size; p.size > api.MaxLayerSize {
+	p.size += h.Size
+	if p.size > api.MaxLayerSize {
 		return &TooLarge{api.FormatBytes(api.MaxLayerSize)}
 	}
 	return ociarchive.WriteFile(p.archive, h, file, io.Discard)

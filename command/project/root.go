@@ -165,7 +165,8 @@ func (r *Root) whyPrivate(dir, path string) string {
 
 // whyPrivateEntry only judges the last element of path.
 func (r *Root) whyPrivateEntry(path string) string {
-	switch name := filepath.Base(path); {
+	name := filepath.Base(path)
+	switch {
 	case strings.EqualFold(name, ".git"): // Some file systems ignore case.
 		return "it is part of .git, which can hold credentials"
 	case name[0] == '.' && name != ignoreFile && r.homes.include(filepath.Dir(path)):

@@ -41,7 +41,8 @@ func (s *secretFiles) take(file, name string, info fs.FileInfo) (*api.SecretFile
 	if secret, err := isSecret(file, info.Size()); !secret && !slices.Contains(s.marked, file) {
 		return nil, err
 	}
-	if s.size += info.Size(); s.size > api.MaxSecretFileBytes || len(s.files) == api.MaxSecretFiles {
+	s.size += info.Size()
+	if s.size > api.MaxSecretFileBytes || len(s.files) == api.MaxSecretFiles {
 		return nil, &TooLarge{fmt.Sprintf("%d env files and private keys, or %s of them", api.MaxSecretFiles,
 			api.FormatBytes(api.MaxSecretFileBytes))}
 	}

@@ -71,7 +71,8 @@ func (r *Root) ReadSeed(ctx context.Context, source string, base seed.Listing) (
 	})
 	secrets := secretFiles{marked: r.secret}
 	for name, info := range found {
-		if err = cmp.Or(err, ctx.Err()); err == nil {
+		err = cmp.Or(err, ctx.Err())
+		if err == nil {
 			s.Entries[name], err = s.readEntry(name, info, &secrets, base.Entries[name].Salt)
 		}
 	}

@@ -22,7 +22,8 @@ type Dispatch struct {
 // that job, even if the parent has since changed.
 func (t *Table) Dispatch(parent *api.Job, r *api.DispatchRequest, jobs Jobs, who string,
 	newDigits func() string) (d Dispatch, err error) {
-	if d.Existing, err = t.findByRequest(parent.Name, r, jobs); err != nil || d.Existing != nil {
+	d.Existing, err = t.findByRequest(parent.Name, r, jobs)
+	if err != nil || d.Existing != nil {
 		return d, err
 	}
 	if err := cmp.Or(parent.CheckDispatch(r), jobs.NoRoom); err != nil {

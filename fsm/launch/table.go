@@ -139,7 +139,8 @@ func (t *Table) Parents(keep int) (out []string) {
 		if c.parent != parent {
 			parent, n = c.parent, 0
 		}
-		if n++; n == keep+1 {
+		n++
+		if n == keep+1 {
 			out = append(out, parent)
 		}
 		return true

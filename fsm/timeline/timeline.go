@@ -105,7 +105,8 @@ func (t *Table) store(m *model.TimelineEntry) {
 			return false
 		}
 		last = max(last, r.number)
-		if seen++; sameRow(&r.entry.Event, &m.Event) && m.At-r.entry.At <= int64(maxGap) {
+		seen++
+		if sameRow(&r.entry.Event, &m.Event) && m.At-r.entry.At <= int64(maxGap) {
 			first = r
 		}
 		return first.entry == nil && seen < mergeWindow
@@ -127,7 +128,8 @@ func (t *Table) store(m *model.TimelineEntry) {
 func (t *Table) grow(job string) {
 	n, _ := t.counts.Get(count{job: job})
 	n.job = job
-	if n.rows++; n.rows > MaxEntries {
+	n.rows++
+	if n.rows > MaxEntries {
 		n.rows--
 		var oldest row
 		t.rows.Ascend(row{job: job}, func(r row) bool { oldest = r; return false })

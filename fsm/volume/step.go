@@ -88,7 +88,8 @@ func (e Seen) apply(r *row) {
 	replaced := e.isReplaced(r)
 	conflicting := r.has(api.CopyConflicting, c.ID)
 	Unseen{e.Node.ID}.apply(r)
-	switch incoming := r.On(e.Node.ID, api.CopyIncoming); {
+	incoming := r.On(e.Node.ID, api.CopyIncoming)
+	switch {
 	case replaced:
 		c.State = api.CopyReplaced
 	case incoming != nil && !conflicting:
@@ -106,7 +107,8 @@ func (e Seen) apply(r *row) {
 }
 
 func (e Seen) isHome(r *row) bool {
-	switch home := r.Home(); {
+	home := r.Home()
+	switch {
 	case home == nil || home.NodeID != e.Node.ID:
 		return false
 	case home.State == api.CopyPending:

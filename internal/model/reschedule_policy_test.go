@@ -101,7 +101,8 @@ func TestRescheduleLimits(t *testing.T) {
 			if next.Since != since {
 				since, granted = next.Since, 0
 			}
-			if granted++; r.Attempts >= 0 && granted > r.Attempts {
+			granted++
+			if r.Attempts >= 0 && granted > r.Attempts {
 				t.Fatalf("got %d attempts since %d", granted, since)
 			}
 			now, tracker = due, next

@@ -128,7 +128,8 @@ func sanitizedCopy(v reflect.Value) reflect.Value {
 func sanitizeStruct(v reflect.Value) {
 	// Go decodes some years and zones that it refuses to encode.
 	if t, ok := v.Addr().Interface().(*time.Time); ok {
-		if *t = t.UTC(); t.Year() < 1 || t.Year() > 9998 {
+		*t = t.UTC()
+		if t.Year() < 1 || t.Year() > 9998 {
 			*t = time.Time{}
 		}
 		return

@@ -32,7 +32,8 @@ func (c *compose) writeMounts() {
 		all = append(all, s.mounts(inherited)...)
 	}
 	for _, m := range all {
-		switch s := m.user; {
+		s := m.user
+		switch {
 		case m.inProject():
 			s.writeProjectMount(m, all)
 		case m.Type == types.VolumeTypeBind:
@@ -224,7 +225,8 @@ func (m serviceMount) perInstance(all []serviceMount) bool {
 func (s *service) writeDockerVolume(m serviceMount, all []serviceMount) {
 	var source string
 	perInstance := m.perInstance(all)
-	switch v, key := s.project.Volumes[m.Source], "volumes."+m.Source; {
+	v, key := s.project.Volumes[m.Source], "volumes."+m.Source
+	switch {
 	case m.Source == "" && !perInstance && m.owner.spec.GetScale() > 1:
 		s.refuse(s.key+".volumes", "replicas can't each have an anonymous volume that has backups or is in a volumes_from: name %s", m.Target)
 	case m.Source == "":

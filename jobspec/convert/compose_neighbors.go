@@ -36,7 +36,8 @@ func (c *compose) writeMeta() {
 
 // CheckCurrent refuses to replace a job that only has the same name as the project's.
 func (j *ComposeJob) CheckCurrent(current *api.Job) error {
-	switch from := current.Meta[metaProject]; {
+	from := current.Meta[metaProject]
+	switch {
 	case from == j.project.Name && (current.Stopped || j.resembles(current)), from == "" && current.Stopped:
 		return nil
 	case from == j.project.Name: // One directory may have several files that are not meant to replace each other.

@@ -191,7 +191,8 @@ func programPort(command string) int {
 // bestPort chooses among exposed ports: the preferred one, or else a usual HTTP port, or else the first.
 func bestPort(exposed []string, preferred int) (best int) {
 	for _, text := range exposed {
-		switch n := tcpPort(text); {
+		n := tcpPort(text)
+		switch {
 		case n != 0 && n == preferred:
 			return n
 		case best == 0, portLabel("", n) == "http" && portLabel("", best) != "http":

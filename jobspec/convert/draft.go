@@ -92,7 +92,8 @@ func (n *node) named(what string) *node {
 
 // note adds a comment above the node.
 func (n *node) note(text string) {
-	if text = strings.Join(strings.Fields(text), " "); !slices.Contains(n.notes, text) {
+	text = strings.Join(strings.Fields(text), " ")
+	if !slices.Contains(n.notes, text) {
 		n.notes = append(n.notes, text)
 	}
 }

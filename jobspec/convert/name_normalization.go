@@ -50,7 +50,8 @@ func (n nameSet) unique(wanted string) string {
 
 // portLabel returns a label for a port. Unnamed ports are named after their well-known protocol or their number.
 func portLabel(name string, to int) string {
-	if name = dnsLabel(name, ""); name != "" {
+	name = dnsLabel(name, "")
+	if name != "" {
 		return name
 	}
 	usual := map[int]string{

@@ -111,7 +111,8 @@ func (t *nomadTask) readCheck(r *reader, service, port string, taken nameSet) *n
 		r.drop(r.line, r.path, "unknown type "+short(kind), "")
 		return nil
 	}
-	if r.attr("path"); kind == "http" {
+	r.attr("path")
+	if kind == "http" {
 		if path := r.copyAs("path", check, "path"); path != nil && strings.HasPrefix(path.value, `"`) {
 			path.value = `"/` + strings.TrimPrefix(path.value[1:], "/")
 		}

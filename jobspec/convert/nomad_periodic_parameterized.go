@@ -67,7 +67,8 @@ func (n *nomad) readParameterized(r *reader) {
 		at := a.NameRange.Start.Line
 		quoted := make([]string, len(keys))
 		for i, old := range keys {
-			if keys[i] = envSuffix(old); keys[i] != old {
+			keys[i] = envSuffix(old)
+			if keys[i] != old {
 				n.warn(at, r.path+"."+key, short(old)+" is renamed to "+short(keys[i]), "")
 			}
 			quoted[i] = quote(keys[i])

@@ -116,7 +116,8 @@ func (t *nomadTask) keepUDP() {
 		suggests := func(list []string) bool {
 			return slices.ContainsFunc(hints, func(hint string) bool { return slices.Contains(list, hint) })
 		}
-		switch label := port.label + "-udp"; {
+		label := port.label + "-udp"
+		switch {
 		case suggests(udp) && port.find("static") != nil && t.port(label) == nil:
 			twin := port.clone()
 			twin.label = label

@@ -12,7 +12,8 @@ import (
 // lookup, and then in env. It returns the total size of the values, which references can make larger than text.
 func ParseEnvFile(text string, env map[string]string, lookup Lookup) (size int, err error) {
 	both := func(name string) (value string, set bool) {
-		if value, set = lookup(name); !set {
+		value, set = lookup(name)
+		if !set {
 			value, set = env[name]
 		}
 		return value, set
@@ -40,7 +41,8 @@ func ParseEnvFile(text string, env map[string]string, lookup Lookup) (size int, 
 		default:
 			value, rest, err = readValue(rest[valueStart:], both)
 		}
-		if size += len(value); size > maxText {
+		size += len(value)
+		if size > maxText {
 			err = errTooLarge
 		}
 		if err != nil {
@@ -80,7 +82,8 @@ func readValue(s string, lookup Lookup) (value, rest string, err error) {
 	} else if value, rest, err = unquote(s); err != nil || s[0] == '\'' {
 		return value, rest, err
 	}
-	if value, err = Substitute(value, lookup); errors.Is(err, errUnset) || errors.Is(err, errReference) {
+	value, err = Substitute(value, lookup)
+	if errors.Is(err, errUnset) || errors.Is(err, errReference) {
 		err = fmt.Errorf(`%w; to keep a "$", put the value in single quotes`, err)
 	}
 	return value, rest, err

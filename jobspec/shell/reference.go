@@ -34,14 +34,16 @@ func Scan(s string) (parts []Part, ok bool) {
 			break
 		}
 		literal.WriteString(before)
-		switch name := LeadingName(after); {
+		name := LeadingName(after)
+		switch {
 		case name != "":
 			flush()
 			parts = append(parts, Part{Name: name})
 			s = after[len(name):]
 		case strings.HasPrefix(after, "{"):
 			var ref Part
-			if ref, s, ok = braced(after[1:]); !ok {
+			ref, s, ok = braced(after[1:])
+			if !ok {
 				s = "$" + after
 				break
 			}
@@ -100,7 +102,8 @@ func closingBrace(word string) int {
 		case '{':
 			depth++
 		case '}':
-			if depth--; depth < 0 {
+			depth--
+			if depth < 0 {
 				return i
 			}
 		}
@@ -137,7 +140,8 @@ func substitute(s string, lookup Lookup, depth int) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		if out.WriteString(text); out.Len() > maxText {
+		out.WriteString(text)
+		if out.Len() > maxText {
 			return "", errTooLarge
 		}
 	}

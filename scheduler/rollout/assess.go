@@ -413,7 +413,8 @@ func (j *assessment) outcome() Outcome {
 	}
 	fail := func(reason api.Reason) { v.Step, v.Reason = model.StepFail, reason }
 	wait := func(until time.Time, then, meanwhile api.Reason) {
-		if v.Reason, v.Deadline = meanwhile, until; !until.After(j.now) {
+		v.Reason, v.Deadline = meanwhile, until
+		if !until.After(j.now) {
 			fail(then)
 		}
 	}

@@ -96,7 +96,8 @@ func Compare(old, next []model.RequestSample) (c Comparison) {
 			slices.ContainsFunc(once, func(g group) bool { return used[g] > 0 }) {
 			continue
 		}
-		if used[measure]++; used[measure] == 1 {
+		used[measure]++
+		if used[measure] == 1 {
 			c.basis = min(c.basis+known, len(old))
 		}
 		for _, g := range once {
@@ -159,7 +160,8 @@ func newBaseline(samples []model.RequestSample) baseline {
 	var pages []group
 	for _, s := range samples {
 		for _, g := range []group{{}, {byURL, s.URL}, {byPage, s.Page}} {
-			if b.groups[g] = b.groups[g].with(s); b.groups[g].requests == 1 && g.by == byPage {
+			b.groups[g] = b.groups[g].with(s)
+			if b.groups[g].requests == 1 && g.by == byPage {
 				pages = append(pages, g)
 			}
 		}

@@ -259,7 +259,8 @@ func (p *planning) tasks(plan *model.JobPlan) []api.TaskForecast {
 	}
 	if job.Type.EveryNode() {
 		for _, f := range byName {
-			if f.Wanted = f.Keep + f.InPlace + f.Replace + f.Place; f.Explanation != nil {
+			f.Wanted = f.Keep + f.InPlace + f.Replace + f.Place
+			if f.Explanation != nil {
 				f.Wanted += f.Explanation.Wanted - f.Explanation.Placed
 			}
 		}
@@ -312,7 +313,8 @@ func effect(old *api.Job, t *api.Task) string {
 	if old == nil || old.Stopped || old.Task(t.Name) == nil {
 		return api.EffectCreate
 	}
-	switch before := old.Task(t.Name); {
+	before := old.Task(t.Name)
+	switch {
 	case !api.SameInstance(before, t):
 		return api.EffectDestructive
 	case api.SameTask(before, t):

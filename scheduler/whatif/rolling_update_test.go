@@ -56,7 +56,8 @@ func TestUpdateMatchesPlan(t *testing.T) {
 			forecast := plan(w, version("b", memory[1])).Jobs[0].Tasks[0]
 			w.settle(version("b", memory[1]))
 			_, old := w.updated()
-			if stuck[order] = old > 0; stuck[order] != forecast.Stuck {
+			stuck[order] = old > 0
+			if stuck[order] != forecast.Stuck {
 				t.Fatalf("%s: %d old instances are left, but the plan was %+v", order, old, forecast)
 			}
 		}

@@ -57,7 +57,8 @@ func Simulate(s State, steps []Step, o scheduler.Options) (*api.Simulation, erro
 	for range maxPreemptRounds {
 		var evaluations []*api.Evaluation
 		evaluations, out.Skipped = m.affectedEvaluations()
-		if second = scheduler.Schedule(m.draft, evaluations, o); !m.applyPreemptions(second) {
+		second = scheduler.Schedule(m.draft, evaluations, o)
+		if !m.applyPreemptions(second) {
 			break
 		}
 	}

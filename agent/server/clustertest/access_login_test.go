@@ -51,7 +51,8 @@ func TestAttackLoginAfterLastRole(t *testing.T) {
 		root.Expect(200, "", "POST /v1/access/grants",
 			api.GrantRequest{Who: "alice", Role: api.RoleViewer, For: time.Second})
 		time.Sleep(2 * time.Second)
-		if admin = inviteAlice(m, api.RoleAdmin); m.Access.TokenValid(login.ID) || len(admin.Revoked) != 1 {
+		admin = inviteAlice(m, api.RoleAdmin)
+		if m.Access.TokenValid(login.ID) || len(admin.Revoked) != 1 {
 			t.Errorf("the old login was not revoked: %+v", admin)
 		}
 	})

@@ -182,7 +182,8 @@ func TestChallengeWaitsForEdges(t *testing.T) {
 		waits := func(want time.Duration) {
 			t.Helper()
 			start := time.Now()
-			if m.Ingress.AwaitEdges(cubetest.AsOwner()); time.Since(start).Truncate(time.Second) != want {
+			m.Ingress.AwaitEdges(cubetest.AsOwner())
+			if time.Since(start).Truncate(time.Second) != want {
 				t.Errorf("waited for %s, want %s", time.Since(start), want)
 			}
 		}

@@ -81,7 +81,8 @@ func TestServiceStatusExplainsTraffic(t *testing.T) {
 			for _, in := range services[0].Instances {
 				got += fmt.Sprintf("%v %s, ", in.InUse, in.Reason)
 			}
-			if got += services[0].Problem + "."; !strings.HasPrefix(got, step.want) {
+			got += services[0].Problem + "."
+			if !strings.HasPrefix(got, step.want) {
 				t.Errorf("got %q, want %q", got, step.want)
 			}
 		}

@@ -37,7 +37,8 @@ func TestDevices(t *testing.T) {
 			}
 			ids = append(ids, a.Devices[0].ID)
 		}
-		if slices.Sort(ids); !slices.Equal(ids, []string{"GPU-a", "GPU-b"}) {
+		slices.Sort(ids)
+		if !slices.Equal(ids, []string{"GPU-a", "GPU-b"}) {
 			t.Fatalf("the assignments use devices %v", ids)
 		}
 		n.Run(m, poll.Assignments)

@@ -40,7 +40,8 @@ func TestTaskFile(t *testing.T) {
 			cubetest.WantCode(t, err, api.CodeInvalid)
 		}
 		_, err = m.Jobs.RegisterJobs(ctx, api.Submission{Source: "task {"}, api.WriteMeta{})
-		if cubetest.WantCode(t, err, api.CodeInvalid); err != nil && !strings.HasPrefix(err.Error(), "<source>:1:") {
+		cubetest.WantCode(t, err, api.CodeInvalid)
+		if err != nil && !strings.HasPrefix(err.Error(), "<source>:1:") {
 			t.Errorf("without a file name: %v", err)
 		}
 		_, err = m.Jobs.RegisterJobs(ctx,

@@ -24,7 +24,8 @@ func TestSubmittedFiles(t *testing.T) {
 		}
 		sub := api.Submission{Source: fmt.Sprintf("task \"web\" {\nimage = \"web\"\nenv_file = %q\n}", path)}
 		_, err := m.Jobs.RegisterJobs(cubetest.AsOwner(), sub, api.WriteMeta{})
-		if cubetest.WantCode(t, err, api.CodeInvalid); !strings.Contains(err.Error(), "has no values from it yet") {
+		cubetest.WantCode(t, err, api.CodeInvalid)
+		if !strings.Contains(err.Error(), "has no values from it yet") {
 			t.Errorf("without the file: %v", err)
 		}
 

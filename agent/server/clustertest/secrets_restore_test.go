@@ -83,7 +83,8 @@ func TestSecretsAfterRestore(t *testing.T) {
 			t.Error("with the recovery key, the same job created a new version")
 		}
 
-		if m, err = restore(api.RestoreOptions{WithoutKey: true}); err != nil {
+		m, err = restore(api.RestoreOptions{WithoutKey: true})
+		if err != nil {
 			t.Fatal(err)
 		}
 		_, err = m.Secrets.AllocationSecrets(t.Context(), &q)

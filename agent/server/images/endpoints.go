@@ -71,7 +71,8 @@ func (s *Service) BeginImagePush(ctx context.Context, p api.ImagePush) ([]api.Bl
 	set := rpc.BlobSet{Namespace: p.Namespace, Blobs: p.Blobs()}
 	missing, err := s.leaseUpload(ctx, set)
 	if api.CodeOf(err) == api.CodeTooLarge {
-		if err = s.makeRoom(ctx, set, s.blobs.FitsShareAfter); err == nil {
+		err = s.makeRoom(ctx, set, s.blobs.FitsShareAfter)
+		if err == nil {
 			missing, err = s.leaseUpload(ctx, set)
 		}
 	}
@@ -127,7 +128,8 @@ func (s *Service) UploadBlob(ctx context.Context, namespace string, at api.BlobU
 		return nil, err
 	}
 	defer end()
-	if at.Offset, err = s.blobs.Upload(namespace, at, chunk); err != nil {
+	at.Offset, err = s.blobs.Upload(namespace, at, chunk)
+	if err != nil {
 		return nil, err
 	}
 	return &at, nil
@@ -146,7 +148,8 @@ func (s *Service) CommitImage(ctx context.Context, p api.ImagePush, w api.WriteM
 	image, err := s.commit(ctx, p, w)
 	if api.CodeOf(err) == api.CodeTooLarge && errors.As(err, new(replicationError)) {
 		set := rpc.BlobSet{Namespace: p.Namespace, Blobs: p.Blobs()}
-		if err = s.makeRoom(ctx, set, func(e rpc.Eviction) bool { return s.fitsOnMajority(ctx, e) }); err == nil {
+		err = s.makeRoom(ctx, set, func(e rpc.Eviction) bool { return s.fitsOnMajority(ctx, e) })
+		if err == nil {
 			image, err = s.commit(ctx, p, w)
 		}
 	}

@@ -29,7 +29,8 @@ func (s *Service) makeRoom(ctx context.Context, push rpc.BlobSet, fits func(rpc.
 	for n, i := range spare {
 		for _, b := range i.Blobs() {
 			key := imagestore.Key{Namespace: i.Namespace, Digest: b.Digest}
-			if users[key]--; users[key] == 0 {
+			users[key]--
+			if users[key] == 0 {
 				eviction.Freed[i.Namespace] = append(eviction.Freed[i.Namespace], b.Digest)
 			}
 		}

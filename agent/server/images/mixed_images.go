@@ -84,7 +84,8 @@ func (m *mixedImages) pass(ctx context.Context, now time.Time) loop.Wakeup {
 			c = m.compare(ctx, snapshot, j)
 			c.index = index
 		}
-		if next[j.Name] = c; !c.retryAt.IsZero() {
+		next[j.Name] = c
+		if !c.retryAt.IsZero() {
 			wake.At = api.Earliest(wake.At, c.retryAt)
 		}
 	}
@@ -112,7 +113,8 @@ func (m *mixedImages) compare(ctx context.Context, snapshot *fsm.Snapshot, j *ap
 			continue
 		}
 		for _, found := range answer.Copies {
-			if found.Image = q.Image; !found.Running {
+			found.Image = q.Image
+			if !found.Running {
 				continue
 			}
 			if conflict := copies.Add(q.node, found); conflict != nil {
@@ -144,7 +146,8 @@ func copiesToCompare(snapshot *fsm.Snapshot, j *api.Job) (queries []nodeQuery) {
 		for _, image := range t.ImageNames() {
 			q := nodeQuery{n, (&tagUse{job: j, task: t, image: image}).query()}
 			q.Copies = true
-			if running[*image]++; unpinned(image) && !slices.Contains(queries, q) {
+			running[*image]++
+			if unpinned(image) && !slices.Contains(queries, q) {
 				queries = append(queries, q)
 			}
 		}

@@ -113,7 +113,8 @@ const architectureAttribute = "attr.cpu.arch"
 func (p pinner) requireArchitecture(t *api.Task, architecture string) error {
 	other := ""
 	for n := range p.snapshot.Nodes() {
-		if other, _ = n.Attribute(architectureAttribute); other == architecture {
+		other, _ = n.Attribute(architectureAttribute)
+		if other == architecture {
 			break
 		}
 	}

@@ -196,7 +196,8 @@ func (s *Service) CheckImagesWithout(ctx context.Context, id raft.ServerID) erro
 				continue
 			}
 			asked[key] = true
-			switch has, err := s.peerHasBlob(ctx, id, key); {
+			has, err := s.peerHasBlob(ctx, id, key)
+			switch {
 			case err != nil && ctx.Err() == nil && !s.aliveInGossip(id):
 				return nil
 			case err != nil:

@@ -20,7 +20,8 @@ func (p pinner) pinSeeds(j *api.Job, t *api.Task) (err error) {
 		if r.Seed == nil {
 			continue
 		}
-		if r.Seed, err = p.pinnedSeed(j, r); err != nil {
+		r.Seed, err = p.pinnedSeed(j, r)
+		if err != nil {
 			path := []string{fmt.Sprintf("task %q", t.Name), fmt.Sprintf("volume %q", r.Name), "seed"}
 			return view.ErrorInFile(api.CodeInvalid, j, &api.FieldError{Path: path, Err: err})
 		}

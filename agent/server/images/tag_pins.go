@@ -252,7 +252,8 @@ func (u *tagUse) choose(uses []*tagUse, l lookup, pull api.PullPolicy) string {
 
 func (u *tagUse) warnings(digest string, l lookup) []api.Problem {
 	var w api.Problem
-	switch job, image := u.job.Name, *u.image; {
+	job, image := u.job.Name, *u.image
+	switch {
 	case api.CodeOf(l.err) == api.CodeNotSupported, l.machines == 0 && !api.TraitsOf(u.task.Driver).NeedsImage:
 		return nil
 	case api.CodeOf(l.err) == api.CodeNotFound && digest == "":

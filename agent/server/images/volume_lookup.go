@@ -198,7 +198,8 @@ func (p *PendingPull) Error() string {
 // Wait returns when the pull has ended. The node fails a pull that makes no progress.
 func (p *PendingPull) Wait(ctx context.Context) error {
 	for signal.Pause(ctx, pullPause) {
-		switch _, err := p.reader.ask(ctx, []*api.Node{p.node}, model.FromPull); {
+		_, err := p.reader.ask(ctx, []*api.Node{p.node}, model.FromPull)
+		switch {
 		case err == nil:
 			return nil
 		case !errors.Is(err, errPulling):

@@ -119,7 +119,8 @@ func parseCounter(text []byte, name string) (n int64, ok bool) {
 		value := strings.TrimSpace(line)
 		if name != "" {
 			var found bool
-			if value, found = strings.CutPrefix(value, name+" "); !found {
+			value, found = strings.CutPrefix(value, name+" ")
+			if !found {
 				continue
 			}
 		}

@@ -118,7 +118,8 @@ func (d *Driver) newEndpoint(ctx context.Context, c *driver.Config) (*endpoint, 
 	m.Container = true
 	m.NamesOf = cmp.Or(c.NamesOf, c.Job)
 	e := &endpoint{bridge: bridge, ipv6: hasSubnet(found, bridge.Subnet6), mtu: mtuOf(found)}
-	if e.Attachment, e.settled, err = d.names.server.Attach(ctx, m, taken); err != nil {
+	e.Attachment, e.settled, err = d.names.server.Attach(ctx, m, taken)
+	if err != nil {
 		return nil, err
 	}
 	return e, nil
@@ -166,7 +167,8 @@ func (d *Driver) createNetwork(ctx context.Context, b *driver.Bridge) error {
 		o.IPAM.Config = append(o.IPAM.Config,
 			network.IPAMConfig{Subnet: b.Subnet6.String(), Gateway: b.Subnet6.Addr().Next().String()})
 	}
-	if _, err = d.engine().NetworkCreate(ctx, b.Name, o); err != nil {
+	_, err = d.engine().NetworkCreate(ctx, b.Name, o)
+	if err != nil {
 		delete(o.Options, optionICC) // Podman lacks the option, and Docker needs a kernel module; see isolationProblem.
 		_, err = d.engine().NetworkCreate(ctx, b.Name, o)
 	}

@@ -43,7 +43,8 @@ func (d *Driver) ensureLoaded(ctx context.Context, source driver.ImageSource, re
 	l := &imageLoad{source: source, name: name, progress: progress,
 		title: api.ImageRef{Name: ref.Name, Tag: ref.Tag}.String()}
 	progress("pulling " + l.title)
-	if l.manifest, err = source.Manifest(ctx, ref.Digest); err == nil {
+	l.manifest, err = source.Manifest(ctx, ref.Digest)
+	if err == nil {
 		err = d.loadMissingLayers(ctx, l)
 	}
 	// Even a canceled load may have added the image.
@@ -76,7 +77,8 @@ func (d *Driver) loadMissingLayers(ctx context.Context, l *imageLoad) error {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case downloadErr != nil:
-			if failures++; failures == maxDownloadFailures || api.CodeOf(downloadErr) == api.CodeNotFound {
+			failures++
+			if failures == maxDownloadFailures || api.CodeOf(downloadErr) == api.CodeNotFound {
 				return downloadErr
 			}
 			d.log.Warn("failed to download image, retrying", "image", l.title, "error", downloadErr)
@@ -121,7 +123,8 @@ func (d *Driver) sharedLayers(ctx context.Context, layers []api.Blob) (most int)
 		for n < len(layers) && n < len(i.RootFS.Layers) && layers[n].Digest == i.RootFS.Layers[n] {
 			n++
 		}
-		if most = max(most, n); most == len(layers) {
+		most = max(most, n)
+		if most == len(layers) {
 			break
 		}
 	}

@@ -231,7 +231,8 @@ type failingUnpack struct {
 
 func (f *failingUnpack) ImageLoad(ctx context.Context, archive io.Reader,
 	_ ...client.ImageLoadOption) (image.LoadResponse, error) {
-	if f.failures--; f.failures < 0 {
+	f.failures--
+	if f.failures < 0 {
 		return f.engine.ImageLoad(ctx, archive)
 	}
 	response, err := f.engine.ImageLoad(ctx, bytes.NewReader(f.incomplete))

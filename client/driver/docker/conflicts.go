@@ -72,7 +72,8 @@ func (d *Driver) portConflict(ctx context.Context, p api.Port) (*model.Conflict,
 		return nil, err
 	}
 	for port := range p.StaticPorts() {
-		switch err := tryPort(p, port); {
+		err := tryPort(p, port)
+		switch {
 		case errors.Is(err, syscall.EADDRNOTAVAIL):
 			return &model.Conflict{Kind: model.ConflictAddress, Subject: p.Address}, nil
 		case errors.Is(err, syscall.EADDRINUSE):
@@ -123,7 +124,8 @@ func (d *Driver) networkConflict(ctx context.Context, job string, n api.JobNetwo
 		return nil, err
 	}
 	if n.External != "" {
-		switch i := slices.IndexFunc(all, func(other network.Summary) bool { return other.Name == n.External }); {
+		i := slices.IndexFunc(all, func(other network.Summary) bool { return other.Name == n.External })
+		switch {
 		case i < 0:
 			return &model.Conflict{Kind: model.ConflictNoNetwork, Subject: n.External}, nil
 		case all[i].Labels[labelCluster] != "":

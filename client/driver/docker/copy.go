@@ -39,7 +39,8 @@ func (d *Driver) Copy(ctx context.Context, h driver.Handle, r api.CopyRequest, i
 		return files.write(out, r.Path)
 	}
 	hasInit := (full.HostConfig.Init != nil && *full.HostConfig.Init) || isInit(full.Path)
-	if files.uid, files.gid, err = programUser(path.Dir(root.Name()), hasInit); err != nil {
+	files.uid, files.gid, err = programUser(path.Dir(root.Name()), hasInit)
+	if err != nil {
 		return fmt.Errorf("failed to find the container's user: %w", err)
 	}
 	to := filecopy.Destination{Path: r.Path, OpenDir: files.openDir, Created: files.adopt, CheckName: refuseMountPoint}
@@ -76,12 +77,14 @@ func (d *Driver) openProc(ctx context.Context, h driver.Handle, name string) (f 
 	if proc == "" {
 		return nil, full, cmp.Or(err, d.notRunning(h))
 	}
-	if f, err = os.Open(proc + "/" + name); err != nil {
+	f, err = os.Open(proc + "/" + name)
+	if err != nil {
 		return nil, full, api.Errorf(api.CodeNotSupported, "the agent has no access to the container: %w", err)
 	}
 	// Another process may have got the ID in the meantime.
 	groups, _ := os.ReadFile(proc + "/cgroup")
-	if full, err = d.inspect(ctx, h.Data); err != nil || !strings.Contains(string(groups), full.ID) {
+	full, err = d.inspect(ctx, h.Data)
+	if err != nil || !strings.Contains(string(groups), full.ID) {
 		f.Close()
 		return nil, full, cmp.Or(err, d.notRunning(h))
 	}

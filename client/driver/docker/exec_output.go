@@ -57,7 +57,8 @@ func (o *execOutput) readAhead() {
 	_ = o.conn.SetReadDeadline(time.Now().Add(exitPoll)) // The command may be running after all, and silent.
 	n, err := io.CopyN(&o.ahead, o.from, readAheadStep)
 	_ = o.conn.SetReadDeadline(time.Time{})
-	if o.doubtful -= n; !errors.Is(err, os.ErrDeadlineExceeded) {
+	o.doubtful -= n
+	if !errors.Is(err, os.ErrDeadlineExceeded) {
 		o.err = err
 	}
 }
@@ -84,7 +85,8 @@ func (w execWriter) Write(p []byte) (n int, err error) {
 			return n, err
 		case <-time.After(exitPoll - w.waited):
 		}
-		if w.waited = 0; w.running() {
+		w.waited = 0
+		if w.running() {
 			w.doubtful = 0
 		} else {
 			w.readAhead()

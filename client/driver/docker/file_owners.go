@@ -70,7 +70,8 @@ func (d *Driver) readAccounts(ctx context.Context, image, name string) (a accoun
 		return a, err
 	}
 	defer d.discard(created.ID)
-	if a.passwd, err = d.readFile(ctx, created.ID, "/etc/passwd"); err != nil {
+	a.passwd, err = d.readFile(ctx, created.ID, "/etc/passwd")
+	if err != nil {
 		return a, err
 	}
 	a.group, err = d.readFile(ctx, created.ID, "/etc/group")
@@ -110,7 +111,8 @@ func (a accounts) resolve(owner string) (uid, gid int, err error) {
 	if group == "" && len(fields) > 3 {
 		group = fields[3]
 	}
-	if gid, _ = findAccount(a.group, cmp.Or(group, "0")); gid < 0 {
+	gid, _ = findAccount(a.group, cmp.Or(group, "0"))
+	if gid < 0 {
 		return 0, 0, fmt.Errorf("the image has no group %q", group)
 	}
 	return uid, gid, nil

@@ -79,7 +79,8 @@ func (f *firewallCheck) run(ctx context.Context) error {
 	if err := d.followUplink(ctx, bridge, running); err != nil {
 		d.log.Debug("failed to update the containers' MTU and IPv6, retrying", "error", err)
 	}
-	if f.passed, err = d.anyReaches(ctx, running, bridge.Gateway()); err != nil {
+	f.passed, err = d.anyReaches(ctx, running, bridge.Gateway())
+	if err != nil {
 		return err
 	}
 	problem := ""

@@ -58,7 +58,8 @@ func checkHostConfig(h *container.HostConfig, c *driver.Config) error {
 
 // checkHostAccess returns an error unless both the job's submitter and the node allow host access.
 func checkHostAccess(c *driver.Config, asked []string) error {
-	switch namespace := api.NamespaceOf(c.Job); {
+	namespace := api.NamespaceOf(c.Job)
+	switch {
 	case c.NoHost:
 		return fmt.Errorf("%s needs the %s capability, which the job's submitter lacks", asked[0], api.CapHost)
 	case !c.Access.AllowsHost(namespace):

@@ -52,7 +52,8 @@ func checkOf(image *dockerspec.DockerOCIImageConfig) *api.Check {
 	switch h.Test[0] {
 	case "CMD":
 	case "CMD-SHELL":
-		if shell = image.Shell; len(shell) == 0 {
+		shell = image.Shell
+		if len(shell) == 0 {
 			shell = []string{"/bin/sh", "-c"}
 		}
 	default:

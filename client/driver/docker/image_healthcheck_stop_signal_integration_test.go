@@ -72,7 +72,8 @@ func TestSettingsOfTheImage(t *testing.T) {
 	if _, err := s.Stop(s.ctx, h, "", 30*time.Second); err != nil {
 		t.Fatal(err)
 	}
-	if i, err = s.inspect(s.ctx, h.Data); err != nil {
+	i, err = s.inspect(s.ctx, h.Data)
+	if err != nil {
 		t.Fatal(err)
 	}
 	if _, err := s.ImageCheck(s.ctx, h); err == nil {

@@ -58,7 +58,8 @@ func (d *Driver) joinJobNetworks(ctx context.Context, c *driver.Config) (e *endp
 		}
 	}
 	e = &endpoint{}
-	if e.bridge, err = d.ownBridge(ctx); err != nil {
+	e.bridge, err = d.ownBridge(ctx)
+	if err != nil {
 		return nil, err
 	}
 	if e.bridge != nil && !d.names.synced.Load() {
@@ -76,7 +77,8 @@ func (d *Driver) joinJobNetworks(ctx context.Context, c *driver.Config) (e *endp
 	}
 	attached := func() {}
 	if e.bridge != nil {
-		if e.Attachment, attached, err = d.names.server.Attach(ctx, jobMember(c, e.jobs), nil); err != nil {
+		e.Attachment, attached, err = d.names.server.Attach(ctx, jobMember(c, e.jobs), nil)
+		if err != nil {
 			d.jobs.release(e.jobs)
 			return nil, err
 		}
@@ -146,7 +148,8 @@ func (d *Driver) newJobEndpoint(ctx context.Context, c *driver.Config, n api.Job
 		network: fmt.Sprintf("cube-%s-%s-%x", api.JobDomain(c.JobNetworks.Owner), n.Name, sum[:8])}
 	found, err := d.engine().NetworkInspect(ctx, e.network, network.InspectOptions{})
 	if isNotFound(err) {
-		if err = d.createJobNetwork(ctx, e.network, c.JobNetworks, n, b); err == nil {
+		err = d.createJobNetwork(ctx, e.network, c.JobNetworks, n, b)
+		if err == nil {
 			found, err = d.engine().NetworkInspect(ctx, e.network, network.InspectOptions{})
 		}
 	}
@@ -311,7 +314,8 @@ func (d *Driver) removeUnusedNetworks(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, fingerprintTimeout)
 	defer cancel()
 	own, err := d.engine().NetworkList(ctx, network.ListOptions{Filters: d.ownFilters(filters.Arg("label", labelJob))})
-	if d.jobs.none = err == nil && len(own) == 0; len(own) == 0 {
+	d.jobs.none = err == nil && len(own) == 0
+	if len(own) == 0 {
 		return
 	}
 	containers, err := d.list(ctx)

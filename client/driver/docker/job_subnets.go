@@ -42,7 +42,8 @@ func (d *Driver) chooseSubnets(ctx context.Context, name string, n api.JobNetwor
 	var v4 netip.Prefix
 	v6 := netip.PrefixFrom(netip.AddrFrom16([16]byte(sum[:])), 64).Masked()
 	for _, subnet := range parsePrefixes(n.Subnets...) {
-		switch i := slices.IndexFunc(taken, subnet.Overlaps); {
+		i := slices.IndexFunc(taken, subnet.Overlaps)
+		switch {
 		case i >= 0:
 			return nil, fmt.Errorf("subnet %s overlaps %s, %w", subnet, taken[i], errSubnetTaken)
 		case subnet.Addr().Is4():

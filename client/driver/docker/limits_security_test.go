@@ -44,7 +44,8 @@ func TestAttackHostConfig(t *testing.T) {
 	}
 	for name, attack := range attacks {
 		h := build()
-		if attack(h); checkHostConfig(h, c) == nil {
+		attack(h)
+		if checkHostConfig(h, c) == nil {
 			t.Errorf("%s was accepted", name)
 		}
 	}

@@ -36,7 +36,8 @@ func (d *Driver) PinLocalImage(ctx context.Context, c *driver.Config, q model.Lo
 		// If the registry is silent, there must be time left to keep the image.
 		limited, cancel := context.WithTimeout(ctx, model.RegistryTimeout/2)
 		defer cancel()
-		switch isLocal, doubt := d.isLocalImage(limited, c.Image, i, mayLogIn(c, c.Image)); {
+		isLocal, doubt := d.isLocalImage(limited, c.Image, i, mayLogIn(c, c.Image))
+		switch {
 		case !isLocal:
 			return digests[0], nil
 		case doubt != nil && q.Digest != "": // A registry's bad day must not change the image of a database.

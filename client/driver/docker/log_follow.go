@@ -42,7 +42,8 @@ func (d *Driver) follow(
 		defer close(ended)
 		waitErr = d.await(ctx, h.Data, container.WaitConditionNotRunning)
 		var err error
-		if final, err = d.openLog(ctx, h.Data, container.LogsOptions{Tail: "all"}); err != nil {
+		final, err = d.openLog(ctx, h.Data, container.LogsOptions{Tail: "all"})
+		if err != nil {
 			final = func(fn func(transcript.Record) error) error { return d.archive.ReadRun(h.Key, fn) }
 		}
 	}()

@@ -243,7 +243,8 @@ func (d *Driver) openLog(ctx context.Context, id string, o container.LogsOptions
 // copyLog parses the engine's answer. For a container with a terminal, that has no frames, and starts with a timestamp.
 func copyLog(body io.Reader, fn func(transcript.Record) error) error {
 	r, stdout := bufio.NewReader(body), frames{transcript.Stdout, fn}
-	switch first, err := r.Peek(1); {
+	first, err := r.Peek(1)
+	switch {
 	case err == io.EOF:
 		return nil
 	case err != nil:

@@ -65,11 +65,13 @@ func (o *options) set(key string, value any) (err error) {
 		o.labels, _ = api.OptionStringMap(value)
 	case "log_max_size":
 		text, _ := value.(string)
-		if o.logMaxSize, err = api.ParseBytes(text); err == nil && o.logMaxSize < 1024 {
+		o.logMaxSize, err = api.ParseBytes(text)
+		if err == nil && o.logMaxSize < 1024 {
 			err = api.Errorf(api.CodeInvalid, "must be at least 1 KiB, got %q", text)
 		}
 	case "log_max_files":
-		if o.logMaxFiles, _ = api.OptionInt(value); o.logMaxFiles < 1 || o.logMaxFiles > 100 {
+		o.logMaxFiles, _ = api.OptionInt(value)
+		if o.logMaxFiles < 1 || o.logMaxFiles > 100 {
 			err = api.Errorf(api.CodeInvalid, "must be between 1 and 100, got %d", o.logMaxFiles)
 		}
 	case "read_only":

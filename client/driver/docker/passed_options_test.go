@@ -37,7 +37,8 @@ func TestHostAccessNeedsTheNodeAndTheSubmitter(t *testing.T) {
 			"without being asked for": func(c *driver.Config) { c.Options = nil },
 		} {
 			c := allowed
-			if deny(&c); checkHostConfig(h, &c) == nil {
+			deny(&c)
+			if checkHostConfig(h, &c) == nil {
 				t.Errorf("%s was accepted %s", name, why)
 			}
 		}

@@ -33,7 +33,8 @@ func (d *Driver) ensureImages(ctx context.Context, c *driver.Config, progress dr
 		}
 		i, err := d.inspectImage(ctx, use.Name)
 		if isNotFound(err) || errdefs.IsInvalidArgument(err) {
-			if err = d.pullImage(ctx, c, use.Name, progress); err == nil {
+			err = d.pullImage(ctx, c, use.Name, progress)
+			if err == nil {
 				i, err = d.inspectImage(ctx, use.Name)
 			}
 		}

@@ -54,10 +54,12 @@ func newShelf(t *testing.T) *testRegistry {
 		_, err = w.Write(content)
 	}
 	z := gzip.NewWriter(&packed)
-	if err = errors.Join(err, w.Close()); err == nil {
+	err = errors.Join(err, w.Close())
+	if err == nil {
 		_, err = z.Write(plain.Bytes())
 	}
-	if err = errors.Join(err, z.Close()); err != nil {
+	err = errors.Join(err, z.Close())
+	if err != nil {
 		t.Fatal(err)
 	}
 	config := mustJSON(t, map[string]any{

@@ -77,7 +77,8 @@ func openRepository(ctx context.Context, image string, logIn bool) (*repository,
 		return nil, err
 	}
 	r := &repository{url: url.URL{Scheme: "https", Host: reference.Domain(named)}, name: reference.Path(named)}
-	switch host := r.url.Hostname(); {
+	host := r.url.Hostname()
+	switch {
 	case host == "docker.io":
 		r.url.Host = "registry-1.docker.io"
 	case host == "localhost", net.ParseIP(host).IsLoopback():

@@ -32,7 +32,8 @@ func TestRegistryVolumes(t *testing.T) {
 	}))
 	defer private.Close()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch _, password, _ := r.BasicAuth(); {
+		_, password, _ := r.BasicAuth()
+		switch {
 		case r.FormValue("scope") == "repository:db:pull" && password == "b":
 			fmt.Fprint(w, `{"token":"yes"}`)
 		case r.Header.Get("Authorization") != "Bearer yes":

@@ -81,7 +81,8 @@ func (d *Driver) loadAndStart(ctx context.Context, c *driver.Config, progress dr
 	if err := d.negotiate(ctx); err != nil {
 		return startFailed(false, err)
 	}
-	if c, err = d.withClusterImages(ctx, c, progress); err != nil {
+	c, err = d.withClusterImages(ctx, c, progress)
+	if err != nil {
 		return startResult{err: err}
 	}
 	return d.start(ctx, c, o, progress)

@@ -97,7 +97,8 @@ func (d *Driver) ImageCopies(ctx context.Context, use model.JobImage) (copies []
 		}
 	}
 	for _, name := range names {
-		switch i, err := d.inspectImage(ctx, name); {
+		i, err := d.inspectImage(ctx, name)
+		switch {
 		case err == nil:
 			content := sha256.Sum256(fmt.Append(nil, parseTime(i.Created).Unix(), i.RootFS.Layers))
 			runs := func(c container.Summary) bool { return c.ImageID == i.ID }

@@ -317,7 +317,8 @@ func TestLateOOM(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err = io.ReadFull(output, make([]byte, 8)) // signal handlers are installed before the first output
-		if err = errors.Join(err, output.Close()); err != nil {
+		err = errors.Join(err, output.Close())
+		if err != nil {
 			t.Fatal(err)
 		}
 		seen := s.watch()
@@ -330,7 +331,8 @@ func TestLateOOM(t *testing.T) {
 			t.Fatal(err)
 		}
 		full.State.OOMKilled = false
-		if s.checkOOM(s.ctx, h.Data, full.State); full.State.OOMKilled != c.want {
+		s.checkOOM(s.ctx, h.Data, full.State)
+		if full.State.OOMKilled != c.want {
 			t.Errorf("after %s (%d) checkOOM sets OOMKilled to %v, want %v", c.signal, full.State.ExitCode,
 				full.State.OOMKilled, c.want)
 		}

@@ -40,7 +40,8 @@ func (d *Driver) fillVolumes(ctx context.Context, c *driver.Config, p driver.Pro
 		}
 		if v.Path != locked {
 			var release func()
-			if release, err = d.fills.Lock(ctx, driver.Key{Part: v.Path}); err == nil {
+			release, err = d.fills.Lock(ctx, driver.Key{Part: v.Path})
+			if err == nil {
 				held = append(held, release)
 				locked = v.Path
 			}
@@ -101,7 +102,8 @@ type fillProgress struct {
 
 func (f *fillProgress) Write(p []byte) (int, error) {
 	before := f.bytes / mib
-	if f.bytes += int64(len(p)); f.bytes/mib > before {
+	f.bytes += int64(len(p))
+	if f.bytes/mib > before {
 		f.report(fmt.Sprintf("copying files to volume %s: %d MiB", f.volume, f.bytes/mib))
 	}
 	return len(p), nil

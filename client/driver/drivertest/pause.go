@@ -12,7 +12,8 @@ func pauseOutlivesTheAgent(b *bench) {
 	want := func(paused bool, errs ...error) {
 		b.Helper()
 		all, err := d.List(b.ctx)
-		if err = errors.Join(append(errs, err)...); err != nil || len(all) != 1 || all[0].Paused != paused {
+		err = errors.Join(append(errs, err)...)
+		if err != nil || len(all) != 1 || all[0].Paused != paused {
 			b.Fatalf("got %+v, %v; want Paused to be %v", all, err, paused)
 		}
 	}

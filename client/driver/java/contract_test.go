@@ -54,7 +54,8 @@ func TestContract(t *testing.T) {
 			if p.Ends {
 				jvm = append(jvm, fmt.Sprint("-Dafter=", p.After.Milliseconds()))
 			}
-			if drivertest.Attach(c); p.Serve {
+			drivertest.Attach(c)
+			if p.Serve {
 				jvm = append(jvm, fmt.Sprint("-Dport=", c.Attachment.Ports[0].To))
 			}
 			c.Args = p.Args

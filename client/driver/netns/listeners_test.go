@@ -31,7 +31,8 @@ func TestListeners(t *testing.T) {
 	expect := func(proc, want string) {
 		t.Helper()
 		got, err := Listeners(t.Context(), proc)
-		if slices.SortFunc(got, netip.AddrPort.Compare); err != nil || fmt.Sprint(got) != want {
+		slices.SortFunc(got, netip.AddrPort.Compare)
+		if err != nil || fmt.Sprint(got) != want {
 			t.Errorf("got %v, %v, want %s", got, err, want)
 		}
 	}

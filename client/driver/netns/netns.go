@@ -13,7 +13,8 @@ import (
 // New returns an empty namespace. It lasts for as long as the file or one of its sockets is open.
 func New() (namespace *os.File, err error) {
 	onDisposableThread(func() {
-		if err = unix.Unshare(unix.CLONE_NEWNET); err == nil {
+		err = unix.Unshare(unix.CLONE_NEWNET)
+		if err == nil {
 			namespace, err = os.Open("/proc/thread-self/ns/net")
 		}
 	})

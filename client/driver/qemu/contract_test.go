@@ -84,7 +84,8 @@ func TestGuestKeepsItsDiskInAVolume(t *testing.T) {
 			logs, err := d.Logs(t.Context(), c.Key.Allocation, api.LogRequest{Tail: -1})
 			must(t, err)
 			text, err := io.ReadAll(logs)
-			if must(t, err, logs.Close()); strings.Contains(string(text), want) {
+			must(t, err, logs.Close())
+			if strings.Contains(string(text), want) {
 				return
 			}
 			if !signal.Pause(ctx, 100*time.Millisecond) {

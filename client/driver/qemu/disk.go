@@ -43,7 +43,8 @@ func findDisk(mounts []driver.Volume, options api.QEMUOptions) (*disk, error) {
 		dir, name = artifact.Path, inner[1:]
 	}
 	var err error
-	if d.format, err = readFormat(dir, name); err != nil {
+	d.format, err = readFormat(dir, name)
+	if err != nil {
 		return nil, fmt.Errorf("cannot use disk %q: %w", options.Disk, err)
 	}
 	if options.Volume == "" {
@@ -105,7 +106,8 @@ func formatOf(sector [512]byte) (string, error) {
 		fix                                  = "convert it with 'qemu-img convert -O qcow2'"
 	)
 	qcow := bytes.HasPrefix(sector[:], []byte("QFI\xfb"))
-	switch order := binary.BigEndian; {
+	order := binary.BigEndian
+	switch {
 	case !qcow && bytes.HasSuffix(sector[:], []byte{0x55, 0xaa}):
 		return "raw", nil
 	case !qcow:

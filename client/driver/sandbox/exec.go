@@ -56,7 +56,8 @@ func (i *isolation) Enter(ctx context.Context, run *supervised.Run, e *supervise
 	}
 	if streams[0] == nil {
 		var closed *os.File
-		if streams[0], closed, err = os.Pipe(); err != nil {
+		streams[0], closed, err = os.Pipe()
+		if err != nil {
 			return nil, err
 		}
 		closed.Close()
@@ -78,7 +79,8 @@ func (i *isolation) Enter(ctx context.Context, run *supervised.Run, e *supervise
 	}
 	var report supervised.ExecError
 	unreported := json.Unmarshal(text, &report) != nil
-	if err = cmp.Or(ctx.Err(), err); err == nil && !unreported && report.Text == "" {
+	err = cmp.Or(ctx.Err(), err)
+	if err == nil && !unreported && report.Text == "" {
 		return command, nil
 	}
 	// Let runc reap its child. An orphan would keep the sandbox from ending until the machine's init process does.

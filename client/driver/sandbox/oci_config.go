@@ -28,7 +28,8 @@ func (i *isolation) ociConfig(dir, name string, user sandboxUser, c *driver.Conf
 	system, hidden := systemMounts(command.Mounts, i.hidden)
 	mounts := slices.Concat(kernelMounts(c.Resources.MemoryLimit()), system, []specs.Mount{
 		bind(i.executable, initPath, "bind", "ro"), bind(filepath.Join(dir, homeName), HomeDir, "bind")})
-	if mounts, err = withVolumes(filepath.Join(dir, rootName), mounts, c.Volumes); err != nil {
+	mounts, err = withVolumes(filepath.Join(dir, rootName), mounts, c.Volumes)
+	if err != nil {
 		return nil, err
 	}
 	s := &specs.Spec{
@@ -71,7 +72,8 @@ func (i *isolation) ociConfig(dir, name string, user sandboxUser, c *driver.Conf
 	if err := addDevices(s, c.Devices, command.Devices); err != nil {
 		return nil, err
 	}
-	if s.Linux.Seccomp, err = seccomp.GetDefaultProfile(s); err != nil {
+	s.Linux.Seccomp, err = seccomp.GetDefaultProfile(s)
+	if err != nil {
 		return nil, fmt.Errorf("failed to build the seccomp profile: %w", err)
 	}
 	// Allow only the machine's own system call interface. Each further one slows down every start.

@@ -92,7 +92,8 @@ func startInit(dir string, s settings, stdout, stderr *os.File) (pid int, socket
 	defer log.Close()
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	// Only the owner of a pipe can open it again as /dev/stdout.
-	if err = errors.Join(err, stdout.Chown(s.UID, -1), stderr.Chown(s.UID, -1)); err != nil {
+	err = errors.Join(err, stdout.Chown(s.UID, -1), stderr.Chown(s.UID, -1))
+	if err != nil {
 		return 0, nil, fmt.Errorf("failed to connect the sandbox: %w", err)
 	}
 	socket, theirs := os.NewFile(uintptr(pair[0]), "init"), os.NewFile(uintptr(pair[1]), "supervisor")
@@ -122,7 +123,8 @@ func holdEnvironment(env map[string]string) (fd int, err error) {
 	for _, v := range supervised.Environ(env) {
 		text = append(append(text, v...), 0)
 	}
-	if fd, err = unix.MemfdCreate("environ", unix.MFD_CLOEXEC); err == nil {
+	fd, err = unix.MemfdCreate("environ", unix.MFD_CLOEXEC)
+	if err == nil {
 		_, err = unix.Write(fd, text)
 	}
 	return fd, err

@@ -67,7 +67,8 @@ func TestSandboxContract(t *testing.T) {
 		},
 		Configure: func(c *driver.Config, p drivertest.Program) {
 			c.Args = p.Flags()
-			if drivertest.Attach(c); p.Serve {
+			drivertest.Attach(c)
+			if p.Serve {
 				c.Env["CUBE_PORT_http"] = fmt.Sprint(c.Attachment.Ports[0].To)
 			}
 			c.Volumes = []driver.Volume{{Path: binary, Destination: hello, ReadOnly: true}}

@@ -14,7 +14,8 @@ func TestAUserIDHasOneHolderUntilItExpires(t *testing.T) {
 	reserve := func(before ...error) int {
 		t.Helper()
 		id, err := u.reserve("shop")
-		if err = errors.Join(append(before, err)...); err != nil {
+		err = errors.Join(append(before, err)...)
+		if err != nil {
 			t.Fatal(err)
 		}
 		return id

@@ -70,7 +70,8 @@ func New(c Config) (*Driver, error) {
 	}
 	executable := c.Executable
 	if executable == "" {
-		if executable, err = os.Executable(); err != nil {
+		executable, err = os.Executable()
+		if err != nil {
 			return nil, fmt.Errorf("failed to find the agent executable (needed to supervise instances): %w", err)
 		}
 	}

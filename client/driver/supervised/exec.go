@@ -185,7 +185,8 @@ func (d *Driver) enter(ctx context.Context, target *ExecSpec, ends *childEnds) (
 	}
 	var refused ExecError
 	if err == nil {
-		if err = json.Unmarshal(text, &refused); err == nil {
+		err = json.Unmarshal(text, &refused)
+		if err == nil {
 			err = &refused
 		}
 	}

@@ -55,13 +55,15 @@ func openStreams(r *driver.ExecRequest) (*streams, *childEnds, error) {
 	s, c := &streams{r: r}, &childEnds{}
 	var err error
 	if r.TTY {
-		if s.stdin, c.stdin, err = openTerminal(r.Size); err == nil {
+		s.stdin, c.stdin, err = openTerminal(r.Size)
+		if err == nil {
 			s.stdout = s.stdin
 			c.stdout = c.stdin
 			c.stderr = c.stdin
 		}
 	} else {
-		if s.stdout, c.stdout, err = os.Pipe(); err == nil {
+		s.stdout, c.stdout, err = os.Pipe()
+		if err == nil {
 			s.stderr, c.stderr, err = os.Pipe()
 		}
 		if err == nil && r.Stdin != nil {

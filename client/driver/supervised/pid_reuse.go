@@ -79,7 +79,8 @@ func (i identity) open() (*process, error) {
 func openProcess(pid int) (*process, error) {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if err == nil {
-		if err = unix.SetNonblock(fd, true); err != nil {
+		err = unix.SetNonblock(fd, true)
+		if err != nil {
 			// Non-blocking mode lets us wait for the process without tying up an OS thread.
 			unix.Close(fd)
 		}

@@ -197,7 +197,8 @@ func Exchange(
 	defer stop()
 	_, writeErr = sender.Write(data)
 	sender.Close()
-	if text, err = bufio.NewReader(io.LimitReader(reader, 1<<20)).ReadBytes('\n'); errors.Is(err, io.EOF) {
+	text, err = bufio.NewReader(io.LimitReader(reader, 1<<20)).ReadBytes('\n')
+	if errors.Is(err, io.EOF) {
 		err = nil
 	}
 	return text, writeErr, err

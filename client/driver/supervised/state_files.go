@@ -85,7 +85,8 @@ func parseData(data string) (s Run, err error) {
 	s.Boot = parts[0]
 	var numbers [4]uint64
 	for i := range numbers {
-		if numbers[i], err = strconv.ParseUint(parts[i+1], 10, 64); err != nil {
+		numbers[i], err = strconv.ParseUint(parts[i+1], 10, 64)
+		if err != nil {
 			return Run{}, fmt.Errorf("invalid handle %q: %w", data, err)
 		}
 	}

@@ -176,7 +176,8 @@ func (d *Driver) exitOf(dir string, s *Run) (*driver.Exit, error) {
 		supervisor.close()
 		return nil, nil
 	}
-	if x, err = readExit(dir); x != nil || err != nil {
+	x, err = readExit(dir)
+	if x != nil || err != nil {
 		// Check again, since the supervisor may have written the exit status just before it exited.
 		return x, err
 	}

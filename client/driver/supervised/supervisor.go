@@ -117,13 +117,16 @@ func newSupervisor(dir string, in io.Reader) (*supervisor, error) {
 // start starts the program. If it returns an error, nothing is left running.
 func (s *supervisor) start(signals <-chan os.Signal) error {
 	var err error
-	if s.output, err = transcript.NewWriter(s.dir, s.spec.LogSize, s.spec.Logs); err != nil {
+	s.output, err = transcript.NewWriter(s.dir, s.spec.LogSize, s.spec.Logs)
+	if err != nil {
 		return err
 	}
-	if s.group, err = newGroup(cgroup.Root, s.spec.Name, s.spec.Resources); err != nil {
+	s.group, err = newGroup(cgroup.Root, s.spec.Name, s.spec.Resources)
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "supervise: failed to apply resource limits:", err)
 	}
-	if s.child, err = s.launch(); err != nil {
+	s.child, err = s.launch()
+	if err != nil {
 		s.reap(0)
 		s.group.remove()
 		return err
@@ -177,7 +180,8 @@ func handleAbort(signals <-chan os.Signal, program *process) {
 func (s *supervisor) launch() (pid int, err error) {
 	var ends [2]*os.File
 	for i := range ends {
-		if s.pipes[i], ends[i], err = os.Pipe(); err != nil {
+		s.pipes[i], ends[i], err = os.Pipe()
+		if err != nil {
 			return 0, fmt.Errorf("failed to create output pipe: %w", err)
 		}
 		defer ends[i].Close()
@@ -188,7 +192,8 @@ func (s *supervisor) launch() (pid int, err error) {
 	if s.spec.Sandbox == nil {
 		return s.launchOnHost(ends[0], ends[1])
 	}
-	if s.sandbox, err = s.launcher(s.dir.Name(), &s.spec, ends[0], ends[1]); err == nil {
+	s.sandbox, err = s.launcher(s.dir.Name(), &s.spec, ends[0], ends[1])
+	if err == nil {
 		return s.sandbox.Init, nil
 	}
 	if s.group.accounting().OOMKills() > 0 {

@@ -228,7 +228,8 @@ func (w *watcher) add(h driver.Handle, dir string, s *Run) error {
 	}
 	fd, failed := fdOf(supervisor.fd)
 	poll, err := fdOf(w.poll)
-	if err = errors.Join(failed, err); err == nil {
+	err = errors.Join(failed, err)
+	if err == nil {
 		err = unix.EpollCtl(poll, unix.EPOLL_CTL_ADD, fd, &unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(fd)})
 	}
 	if err != nil {

@@ -434,7 +434,8 @@ func TestArchive(t *testing.T) {
 // A follower that reaches a run after it was removed sees gaps for deleted runs and for the deleted start of a run.
 func TestGapsInSavedOutput(t *testing.T) {
 	a, err := OpenArchive(t.TempDir())
-	if err = errors.Join(err, a.Register(1, t.TempDir())); err != nil {
+	err = errors.Join(err, a.Register(1, t.TempDir()))
+	if err != nil {
 		t.Fatal(err)
 	}
 	for run, text := range []string{"a\n", "b\n", "c\n", "d1\nd2\n", "e\n"} {

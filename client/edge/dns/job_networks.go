@@ -47,7 +47,8 @@ func (s *Server) search(client netip.Addr, job, name string, reply *dns.Msg) (rc
 	_, namespace, _ := strings.Cut(own, ".")
 	for _, domain := range []string{own, namespace} {
 		found := &dns.Msg{MsgHdr: reply.MsgHdr, Question: reply.Question}
-		if rcode = s.answerInZone(client, name+"."+domain, found); rcode == dns.RcodeSuccess {
+		rcode = s.answerInZone(client, name+"."+domain, found)
+		if rcode == dns.RcodeSuccess {
 			*reply = *found
 			break
 		}

@@ -90,7 +90,8 @@ func (s *Server) answer(client netip.Addr, query, reply *dns.Msg) int {
 	}
 	q := query.Question[0]
 	name := strings.ToLower(q.Name)
-	switch edns := query.IsEdns0(); {
+	edns := query.IsEdns0()
+	switch {
 	case edns != nil && edns.Version() != 0:
 		return dns.RcodeBadVers
 	case query.Opcode != dns.OpcodeQuery:

@@ -120,7 +120,8 @@ func (r *Recorder) failing(now time.Time) []rpc.FailingRoute {
 		if state == nil {
 			continue
 		}
-		if state.advance(now); state.failing {
+		state.advance(now)
+		if state.failing {
 			found[key] = rpc.FailingRoute{RouteKey: key, Cause: state.cause, Percent: state.percent(),
 				Age: max(0, now.Sub(state.failedAt))}
 		}

@@ -70,7 +70,8 @@ func TestWhichRoutesFail(t *testing.T) {
 		if got := v.gets(c.pattern, c.every, c.during); got != c.want {
 			t.Errorf("%s: failing = %t", name, got)
 		}
-		if v.gets("2", time.Second, 30*time.Second); v.fails() {
+		v.gets("2", time.Second, 30*time.Second)
+		if v.fails() {
 			t.Errorf("%s: no recovery", name)
 		}
 	}
@@ -156,10 +157,12 @@ func TestFailureEndsWithoutTraffic(t *testing.T) {
 	} {
 		v := newVisitor()
 		v.gets("5", time.Second, 62*time.Second)
-		if v.SetIngress(&ingress); !v.fails() {
+		v.SetIngress(&ingress)
+		if !v.fails() {
 			t.Fatal("the route doesn't fail")
 		}
-		if end(v); v.fails() {
+		end(v)
+		if v.fails() {
 			t.Errorf("it still fails after %s", name)
 		}
 	}
@@ -168,7 +171,8 @@ func TestFailureEndsWithoutTraffic(t *testing.T) {
 func TestAPauseIsNoRecovery(t *testing.T) {
 	v := newVisitor()
 	v.gets("52", time.Second, time.Minute)
-	if v.now = v.now.Add(forgetAfter / 2); !v.fails() {
+	v.now = v.now.Add(forgetAfter / 2)
+	if !v.fails() {
 		t.Error("the route has recovered without a request")
 	}
 }

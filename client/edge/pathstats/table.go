@@ -86,7 +86,8 @@ func (t *Table) Read(now time.Time) rpc.Paths {
 }
 
 func (t *Table) advance(now time.Time) {
-	switch age := now.Sub(t.began); {
+	age := now.Sub(t.began)
+	switch {
 	case age < period:
 		return
 	case age < 2*period:
@@ -108,7 +109,8 @@ func (c *counts) shrink(limit int) {
 			if e.weight <= least {
 				lightest, least = key, e.weight
 			}
-			if seen++; seen == evictionSample {
+			seen++
+			if seen == evictionSample {
 				break
 			}
 		}

@@ -54,7 +54,8 @@ func TestOnlyNamesThatProgramsAskForAreCounted(t *testing.T) {
 				Caller: func(netip.Addr) (api.SlotName, bool) { return api.SlotName{Job: c.job}, true }}
 			for query := range strings.FieldsSeq(strings.ReplaceAll(c.queries, "Z", api.Zone)) {
 				name, found := strings.CutPrefix(query, "+")
-				if l.Asked(netip.Addr{}, name); !found {
+				l.Asked(netip.Addr{}, name)
+				if !found {
 					l.Failed(netip.Addr{}, name)
 				}
 			}

@@ -83,7 +83,8 @@ func (l *Lookups) Failed(client netip.Addr, name string) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		if q := l.queriesOf(client); len(q.failures) < maxQueries {
-			if q.failures[name]++; q.failures[name] == 1 {
+			q.failures[name]++
+			if q.failures[name] == 1 {
 				namesOf := l.NamesOf(client)
 				time.AfterFunc(nextQueryWait, func() { l.judge(q, caller, namesOf, name) })
 			}

@@ -51,7 +51,8 @@ func (p *Proxy) connect(ctx context.Context, t target, dial func(*table.Backend,
 		if err != nil {
 			return nil, err
 		}
-		if err = dial(backend, ports[i]); err == nil {
+		err = dial(backend, ports[i])
+		if err == nil {
 			return backend, nil
 		}
 		backend.Release()

@@ -67,7 +67,8 @@ func (l *limit) acquire(client netip.Addr) (release func(), err error) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.total--
-		if l.byClient[client]--; l.byClient[client] == 0 {
+		l.byClient[client]--
+		if l.byClient[client] == 0 {
 			delete(l.byClient, client)
 		}
 	}, nil

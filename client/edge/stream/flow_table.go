@@ -110,7 +110,8 @@ func (t *flowTable) idlest(owner flowOwner) (victim *flow) {
 		if idle, ok := f.idleness(); ok && idle >= longest {
 			victim, longest = f, idle
 		}
-		if seen++; seen == evictionSample {
+		seen++
+		if seen == evictionSample {
 			break
 		}
 	}
@@ -140,7 +141,8 @@ func (t *flowTable) remove(f *flow) {
 func (t *flowTable) forget(f *flow) {
 	t.total--
 	for _, owner := range []flowOwner{f.owner, f.owner.wholeNamespace()} {
-		if delete(t.byOwner[owner], f); len(t.byOwner[owner]) == 0 {
+		delete(t.byOwner[owner], f)
+		if len(t.byOwner[owner]) == 0 {
 			delete(t.byOwner, owner)
 		}
 	}

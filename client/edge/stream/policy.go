@@ -84,7 +84,8 @@ func (p *Proxy) authorize(ctx context.Context, t target) (revoked context.Contex
 	defer p.permitsMu.Unlock()
 	spec := service.Spec()
 	key := permitKey{from: t.caller, caller: caller, service: service, at: t.at, udp: t.udp}
-	switch i := slices.IndexFunc(spec.Ports, t.matches); {
+	i := slices.IndexFunc(spec.Ports, t.matches)
+	switch {
 	case i < 0:
 		err = errNoPort
 	case !spec.Ports[i].Allow.Allows(spec.Job, caller):
@@ -110,7 +111,8 @@ func (p *Proxy) grant(key permitKey) (revoked context.Context, release func()) {
 	return held.revoked, func() {
 		p.permitsMu.Lock()
 		defer p.permitsMu.Unlock()
-		if held.users--; held.users == 0 && p.permits[key] == held {
+		held.users--
+		if held.users == 0 && p.permits[key] == held {
 			delete(p.permits, key)
 		}
 	}

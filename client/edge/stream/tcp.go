@@ -84,7 +84,8 @@ func (c *connection) dial(t target) error {
 	result := api.OutcomeNoInstance
 	backend, err := c.proxy.connect(c.aborted, t, func(b *table.Backend, port api.ServicePort) (err error) {
 		result = api.OutcomeUnreachable
-		if c.instance, err = b.Dial(c.aborted); err == nil && port.CloseUnhealthy {
+		c.instance, err = b.Dial(c.aborted)
+		if err == nil && port.CloseUnhealthy {
 			c.when(b.Unhealthy(), c.reset)
 		}
 		return err
@@ -133,7 +134,8 @@ func reset(conn *net.TCPConn) {
 
 // relay copies data in one direction. Whichever direction finishes last closes the connection.
 func (c *connection) relay(dst, src *net.TCPConn) {
-	switch err := c.copy(dst, src); {
+	err := c.copy(dst, src)
+	switch {
 	case err == nil:
 		_ = dst.CloseWrite()
 	case errors.Is(err, unix.EPIPE):

@@ -18,7 +18,8 @@ func bestRanked(best, all []*Backend, r *Request, wantCanary bool, reach model.D
 		if !b.usable || (b.state.Lost() && !r.Lost) || slices.Contains(r.Tried, b) {
 			continue
 		}
-		switch p := b.penalty(r, wantCanary, reach, now); {
+		p := b.penalty(r, wantCanary, reach, now)
+		switch {
 		case b.ID == r.Sticky && p < penaltyDisconnected:
 			return append(best[:0], b)
 		case len(best) == 0 || p < lowest:

@@ -34,7 +34,8 @@ func (t *Table) Lookup(ctx context.Context, name string) (*Service, error) {
 	now := time.Now()
 	s := t.find(name, now)
 	if s == nil {
-		if s = t.follow(name, now); s == nil {
+		s = t.follow(name, now)
+		if s == nil {
 			return nil, ErrOverloaded
 		}
 	}
@@ -45,7 +46,8 @@ func (t *Table) Lookup(ctx context.Context, name string) (*Service, error) {
 			return nil, ctx.Err()
 		}
 	}
-	switch spec := s.Spec(); {
+	spec := s.Spec()
+	switch {
 	case spec.Version == 0: // evicted before a server answered
 		return nil, ErrOverloaded
 	case spec.Missing:

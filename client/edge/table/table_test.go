@@ -236,7 +236,8 @@ func TestLostInstanceIsTheLastResortOfTasks(t *testing.T) {
 	if b.Doubted().Err() == nil {
 		t.Error("connections would not notice a dead machine")
 	}
-	if setWeb(t, table); b.GivenUp().Err() != nil {
+	setWeb(t, table)
+	if b.GivenUp().Err() != nil {
 		t.Error("the connections to an instance without data were cut")
 	}
 }

@@ -54,7 +54,8 @@ func WhenDead(conn *net.TCPConn, after time.Duration, f func()) {
 	var check func()
 	check = func() {
 		s := Of(conn)
-		if waited += probeInterval; s.Unanswered == 0 {
+		waited += probeInterval
+		if s.Unanswered == 0 {
 			waited = 0
 		}
 		if s.Unanswered > 1 && min(waited, s.Silence) >= after {

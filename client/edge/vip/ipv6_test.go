@@ -18,7 +18,8 @@ func TestHasIPv6(t *testing.T) {
 	for i, step := range []string{"true", "ip link add cube0 up type bridge; ip address add fe80::1/64 dev cube0 nodad",
 		"ip link add lan up type bridge; ip -6 route add default dev lan",
 		"ip address add fd63:7562:6500::198.18.0.1/118 dev cube0 nodad"} {
-		if netnstest.Sh(t, "%s", step); b.HasIPv6() != (i == 3) {
+		netnstest.Sh(t, "%s", step)
+		if b.HasIPv6() != (i == 3) {
 			t.Errorf("after %q, HasIPv6 = %t", step, b.HasIPv6())
 		}
 	}

@@ -98,7 +98,8 @@ func (r *registry) lockAndRead() error {
 	names, err := r.dir.Readdirnames(0)
 	for _, name := range names {
 		if first, err := netip.ParseAddr(name); err == nil && first.Is4() {
-			if r.owners[first], err = os.Readlink(r.link(first)); err != nil {
+			r.owners[first], err = os.Readlink(r.link(first))
+			if err != nil {
 				return err
 			}
 		}

@@ -126,7 +126,8 @@ func TestInstalledNoticesOutdatedPorts(t *testing.T) {
 	if b.Installed(r, nil) {
 		t.Error("rules with other members are accepted")
 	}
-	if r.Proxy.UDP++; b.Installed(r, full) {
+	r.Proxy.UDP++
+	if b.Installed(r, full) {
 		t.Error("rules with another port are accepted")
 	}
 }

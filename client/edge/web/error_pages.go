@@ -54,7 +54,8 @@ func errorPage(status int) string {
 func (x *exchange) respondMaintenance() {
 	const status, title = http.StatusServiceUnavailable, "Down for maintenance"
 	x.w.Header().Set("Retry-After", "60")
-	switch page := *x.route.maintenance; {
+	page := *x.route.maintenance
+	switch {
 	case page != "":
 		x.respondWith(status, mediaHTML, page)
 	case x.fromBrowser():

@@ -17,7 +17,8 @@ func (x *exchange) fail(_ http.ResponseWriter, _ *http.Request, err error) {
 	}
 	x.failure = err
 	status := http.StatusBadGateway
-	switch bodyErr := x.body.failure(); {
+	bodyErr := x.body.failure()
+	switch {
 	case errors.Is(bodyErr, os.ErrDeadlineExceeded):
 		status = http.StatusRequestTimeout
 	case bodyErr != nil:

@@ -66,14 +66,17 @@ func (x *exchange) askGateway() (res *http.Response, body []byte, err error) {
 	}
 	spec, caller := service.Spec(), api.SlotName{Job: x.route.Job, Task: x.route.Task}
 	var allowed bool
-	if to.Port, allowed = x.route.Gateway().FindPort(spec.Ports, spec.Job, caller); !allowed {
+	to.Port, allowed = x.route.Gateway().FindPort(spec.Ports, spec.Job, caller)
+	if !allowed {
 		return nil, nil, errors.New("the port doesn't exist, or doesn't allow the route's task")
 	}
-	if ask.in, err = x.gatewayRequest(ctx); err != nil {
+	ask.in, err = x.gatewayRequest(ctx)
+	if err != nil {
 		return nil, nil, err
 	}
 	defer ask.finish()
-	if res, err = ask.sendToService(ask.in); err != nil {
+	res, err = ask.sendToService(ask.in)
+	if err != nil {
 		return nil, nil, err
 	}
 	body, err = io.ReadAll(http.MaxBytesReader(nil, res.Body, maxGatewayBody))

@@ -52,7 +52,8 @@ func (l *limitedLog) log(level hclog.Level, message string, args ...any) {
 
 // Write handles error log output from net/http. On a public address, most entries are caused by port scanners.
 func (l *limitedLog) Write(p []byte) (int, error) {
-	switch line := strings.TrimSpace(string(p)); {
+	line := strings.TrimSpace(string(p))
+	switch {
 	case strings.HasPrefix(line, "http: panic"), strings.HasPrefix(line, "http2: panic"):
 		l.log(hclog.Error, "panic while serving a request", "error", line)
 	case strings.HasPrefix(line, "http: Accept"):

@@ -45,7 +45,8 @@ func (x *exchange) followRoute(host string, certificates *certificateIndex) {
 
 // serveRoute comes after the redirect to HTTPS, so that a browser doesn't send a password in the clear.
 func (x *exchange) serveRoute() {
-	switch status := x.admit(); {
+	status := x.admit()
+	switch {
 	case status != 0:
 		x.respond(status)
 	case x.route.Auth != "" && !x.route.Stopped:

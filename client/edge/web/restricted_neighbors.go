@@ -105,7 +105,8 @@ func onlyDescends(path string) bool {
 		return false
 	}
 	for name := range strings.FieldsFuncSeq(path, isDoubtful) {
-		if name = strings.TrimRight(name, "+"); strings.HasSuffix(name, "..") && !strings.HasSuffix(name, "...") {
+		name = strings.TrimRight(name, "+")
+		if strings.HasSuffix(name, "..") && !strings.HasSuffix(name, "...") {
 			return false
 		}
 	}
@@ -121,7 +122,8 @@ func diverges(path, prefix string) bool {
 			return true
 		}
 		var segment string
-		if segment, path, _ = strings.Cut(path, "/"); segment != want {
+		segment, path, _ = strings.Cut(path, "/")
+		if segment != want {
 			return clearlyDiffers(segment, want)
 		}
 	}

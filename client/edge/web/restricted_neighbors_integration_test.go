@@ -144,7 +144,8 @@ func (g generator) probe() probe {
 	for range g.IntN(4) {
 		p.target = g.mutate(p.target)
 	}
-	switch host := g.oneOf(`web.test WEB.test web.test. web.test:80 web.test: %77eb.test a@web.test web.test/admin?`); {
+	host := g.oneOf(`web.test WEB.test web.test. web.test:80 web.test: %77eb.test a@web.test web.test/admin?`)
+	switch {
 	case g.IntN(10) == 0:
 		p.host = host
 	case g.IntN(10) == 0:

@@ -58,7 +58,8 @@ func (x *exchange) sendToService(out *http.Request) (*http.Response, error) {
 	}
 	var last error
 	for replays := 0; ctx.Err() == nil; {
-		if out.Body, err = x.body.open(); err != nil {
+		out.Body, err = x.body.open()
+		if err != nil {
 			return nil, cmp.Or(last, err)
 		}
 		backend, err := service.Pick(ctx, pick)

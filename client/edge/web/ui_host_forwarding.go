@@ -64,14 +64,16 @@ func (x *exchange) sendToServers(out *http.Request) (res *http.Response, err err
 		return nil, err
 	}
 	defer x.proxy.uiRequests.Release(client, 1)
-	if out.Body, err = x.body.open(); err != nil {
+	out.Body, err = x.body.open()
+	if err != nil {
 		return nil, err
 	}
 	out.URL.Scheme = "http" // The connection still uses TLS, which the transport adds.
 	out.URL.Host = "cube"
 	out.Header.Del("Cookie") // The UI has none, and those of a parent domain could exceed a server's limit.
 	out.Header.Set(rest.HeaderEdgeKey, t.source.Key)
-	if res, err = t.RoundTrip(out); err != nil {
+	res, err = t.RoundTrip(out)
+	if err != nil {
 		return nil, fmt.Errorf("failed to reach a server: %w", err)
 	}
 	x.response = responseBody{source: res.Body, cancel: func() {}}

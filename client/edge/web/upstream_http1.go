@@ -92,7 +92,8 @@ func (c *instanceConn) roundTrip(out *http.Request, x *exchange) (*http.Response
 	} else if err := c.writeRequest(out); err != nil && !c.sent.Load() {
 		return nil, fmt.Errorf("%w: %w", errNotSent, err)
 	}
-	switch err := c.awaitResponse(x); {
+	err := c.awaitResponse(x)
+	switch {
 	case err == nil:
 		return c.readResponse(out, x.route.timeout())
 	case errors.Is(err, errResponseTimeout):
@@ -135,7 +136,8 @@ func (c *instanceConn) readResponse(out *http.Request, timeout time.Duration) (*
 		if err != nil {
 			return nil, fmt.Errorf("invalid response: %.200s", err)
 		}
-		switch code := res.StatusCode; {
+		code := res.StatusCode
+		switch {
 		case code < 100, code == http.StatusSwitchingProtocols && out.Header["Upgrade"] == nil:
 			return nil, fmt.Errorf("invalid response: unexpected status %d", code)
 		case code >= 200, code == http.StatusSwitchingProtocols:

@@ -137,7 +137,8 @@ func (p *pool) sweep() {
 		}
 		return expired
 	})
-	if p.sweeping = len(p.idle) > 0; p.sweeping {
+	p.sweeping = len(p.idle) > 0
+	if p.sweeping {
 		time.AfterFunc(reuseFor, p.sweep)
 	}
 }

@@ -50,7 +50,8 @@ func (t *Task) work() {
 	for again := true; again; {
 		t.f()
 		t.mu.Lock()
-		if again = t.again; !again {
+		again = t.again
+		if !again {
 			close(t.done)
 			t.done = nil
 		}

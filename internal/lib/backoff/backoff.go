@@ -9,7 +9,8 @@ import "time"
 
 // Delay returns first after n doublings, but at most limit. A negative n counts as 0. The result never overflows.
 func Delay(first, limit time.Duration, n int) time.Duration {
-	if n = max(n, 0); first > limit>>n {
+	n = max(n, 0)
+	if first > limit>>n {
 		return limit
 	}
 	return first << n

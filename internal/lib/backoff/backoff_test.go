@@ -17,7 +17,8 @@ func TestDelay(t *testing.T) {
 func TestNext(t *testing.T) {
 	var delay time.Duration
 	for n := range 10 {
-		if delay = Next(3, 25, delay); delay != Delay(3, 25, n) {
+		delay = Next(3, 25, delay)
+		if delay != Delay(3, 25, n) {
 			t.Errorf("attempt %d: got %d, want %d", n, delay, Delay(3, 25, n))
 		}
 	}

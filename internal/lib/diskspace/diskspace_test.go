@@ -32,7 +32,8 @@ func TestShortage(t *testing.T) {
 			api.LowDisk{Level: api.DiskFull, Percent: 100, Inodes: true}},
 		{"no size, such as /proc", Space{}, api.LowDisk{}},
 	} {
-		if got = step.space.Shortage(got); got != step.want {
+		got = step.space.Shortage(got)
+		if got != step.want {
 			t.Errorf("%s: got %+v, want %+v", step.what, got, step.want)
 		}
 	}

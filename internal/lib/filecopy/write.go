@@ -23,7 +23,8 @@ type Opener func(dir *os.File, name string) (f *os.File, link string, err error)
 // OpenLocal is an Opener for the user's own files.
 func OpenLocal(dir *os.File, name string) (f *os.File, link string, err error) {
 	name = filepath.Join(dir.Name(), name)
-	switch info, failure := os.Lstat(name); {
+	info, failure := os.Lstat(name)
+	switch {
 	case failure != nil:
 		err = failure
 	case info.Mode()&fs.ModeSymlink != 0:
@@ -75,7 +76,8 @@ func (w writer) add(f *os.File, name string) error {
 		return err
 	}
 	if !info.IsDir() {
-		if _, err = io.CopyN(w, f, h.Size); err == io.EOF {
+		_, err = io.CopyN(w, f, h.Size)
+		if err == io.EOF {
 			return fmt.Errorf("%s became shorter during the copy", name)
 		}
 		return err

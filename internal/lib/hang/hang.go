@@ -46,7 +46,8 @@ func (c Conn) Write(p []byte) (written int, err error) {
 func (c Conn) await(transfer func([]byte) (int, error), p []byte) (int, error) {
 	for idle, total := time.Duration(0), time.Duration(0); idle < c.Limit && total < c.Limit+maxBusy; total += step {
 		_ = c.Stream.SetDeadline(time.Now().Add(step)) // The transfer reports a closed stream.
-		switch n, err := transfer(p); {
+		n, err := transfer(p)
+		switch {
 		case !errors.Is(err, os.ErrDeadlineExceeded):
 			return n, err
 		case n > 0:

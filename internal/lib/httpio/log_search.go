@@ -98,7 +98,8 @@ func ReadLogEntries(body io.ReadCloser) iter.Seq[api.LogEntry] {
 		var err error
 		for err == nil && lines.Scan() {
 			var e api.LogEntry
-			if err = json.Unmarshal(lines.Bytes(), &e); err == nil && !yield(e) {
+			err = json.Unmarshal(lines.Bytes(), &e)
+			if err == nil && !yield(e) {
 				return
 			}
 		}

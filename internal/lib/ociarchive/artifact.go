@@ -74,7 +74,8 @@ func writeArtifact(w io.Writer, source string, omit func(string) bool) error {
 	err := filepath.Walk(source, func(file string, info fs.FileInfo, err error) error {
 		name, _ := filepath.Rel(source, file) // Walk only visits what is below source.
 		name = filepath.ToSlash(name)
-		switch omitted := name != "." && info != nil && omit(name); {
+		omitted := name != "." && info != nil && omit(name)
+		switch {
 		case omitted && info.IsDir():
 			return filepath.SkipDir
 		case omitted:
@@ -82,7 +83,8 @@ func writeArtifact(w io.Writer, source string, omit func(string) bool) error {
 		case err != nil:
 			return err
 		}
-		if size += info.Size(); size > api.MaxLayerSize {
+		size += info.Size()
+		if size > api.MaxLayerSize {
 			return fmt.Errorf("it is larger than %s", api.FormatBytes(api.MaxLayerSize))
 		}
 		return writeArtifactEntry(archive, file, name, info)

@@ -48,7 +48,8 @@ func read(r io.Reader, limit int64) (*Archive, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err = a.unpack(r, limit); err == nil {
+	err = a.unpack(r, limit)
+	if err == nil {
 		err = a.findImage()
 	}
 	if err != nil {
@@ -175,7 +176,8 @@ func (a *Archive) store(content io.Reader) (entry, error) {
 		a.unhashed = append(a.unhashed, e)
 		return e, nil
 	}
-	if e, err = a.spool.hash(e); err == nil {
+	e, err = a.spool.hash(e)
+	if err == nil {
 		a.byDigest[e.Digest] = e
 	}
 	return e, err

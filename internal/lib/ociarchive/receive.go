@@ -110,7 +110,8 @@ func (r *Receiver) verify(a *Archive) (err error) {
 		return errors.New("the engine did not push the image")
 	}
 	if _, ok := r.manifests[r.id]; ok {
-		if config, err = a.ociConfig(config); err != nil {
+		config, err = a.ociConfig(config)
+		if err != nil {
 			return err
 		}
 	}
@@ -163,7 +164,8 @@ func (r *Receiver) serve(h http.Header, req *http.Request) (status int, err erro
 		return http.StatusAccepted, err
 	case req.Method == http.MethodPut && upload:
 		digest := req.URL.Query().Get("digest")
-		if _, err = r.store(req.Body); err == nil {
+		_, err = r.store(req.Body)
+		if err == nil {
 			r.wanted[digest] = false
 		}
 		h.Set("Docker-Content-Digest", digest)
@@ -177,7 +179,8 @@ func (r *Receiver) serve(h http.Header, req *http.Request) (status int, err erro
 }
 
 func (r *Receiver) store(content io.Reader) (entry, error) {
-	if r.uploads++; r.uploads > maxEntries {
+	r.uploads++
+	if r.uploads > maxEntries {
 		return entry{}, errors.New("too many uploads")
 	}
 	return r.archive.store(content)

@@ -73,7 +73,8 @@ func (s *spool) append(content io.Reader, tee io.Writer, total *int64) (entry, e
 	n, err := io.CopyBuffer(io.MultiWriter(s.file, tee), io.LimitReader(content, s.limit-*total+1), s.buffer)
 	e.Size = n
 	s.size += n
-	if *total += n; *total > s.limit {
+	*total += n
+	if *total > s.limit {
 		return e, tooLarge(s.limit)
 	}
 	return e, err

@@ -101,7 +101,8 @@ func ReadHeaders(setting, path string) (http.Header, error) {
 func parseHeaders(text string) (http.Header, error) {
 	header := http.Header{}
 	for i, line := range strings.Split(text, "\n") {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+		line = strings.TrimSpace(line)
+		if line == "" || line[0] == '#' {
 			continue
 		}
 		name, value, ok := strings.Cut(line, ":")

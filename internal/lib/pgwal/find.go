@@ -73,14 +73,16 @@ func (f *finder) scan(at LSN, page []byte) error {
 		begins := remaining == 0
 		if begins {
 			f.record = f.record[:0]
-			if remaining = int64(le.Uint32(page[offset:])); remaining == 0 {
+			remaining = int64(le.Uint32(page[offset:]))
+			if remaining == 0 {
 				return nil
 			}
 		}
 		if part := page[offset:min(offset+remaining, size)]; begins || len(f.record) > 0 {
 			f.record = append(f.record, part[:min(len(part), recordPrefix-len(f.record))]...)
 		}
-		if offset = (offset + remaining + alignment - 1) &^ (alignment - 1); offset > size {
+		offset = (offset + remaining + alignment - 1) &^ (alignment - 1)
+		if offset > size {
 			return nil
 		}
 		if err := f.finishRecord(at + LSN(offset)); err != nil {
@@ -102,7 +104,8 @@ func (f *finder) finishRecord(end LSN) error {
 	if offset+8 > len(r) {
 		return ErrFormat
 	}
-	if f.passed = time.UnixMicro(epoch + int64(binary.LittleEndian.Uint64(r[offset:]))).After(f.moment); !f.passed {
+	f.passed = time.UnixMicro(epoch + int64(binary.LittleEndian.Uint64(r[offset:]))).After(f.moment)
+	if !f.passed {
 		f.end = end
 	}
 	return nil

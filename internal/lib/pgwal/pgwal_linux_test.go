@@ -114,10 +114,12 @@ func TestAdd(t *testing.T) {
 			t.Fatal(err)
 		}
 		want := maps.Clone(base)
-		if maps.Copy(want, c.changed); !maps.Equal(filesOf(&archive), want) || !maps.Equal(filesOf(pack(dir)), want) {
+		maps.Copy(want, c.changed)
+		if !maps.Equal(filesOf(&archive), want) || !maps.Equal(filesOf(pack(dir)), want) {
 			t.Errorf("%s: the archive or the directory has the wrong files", name)
 		}
-		if s.End += 8; s.AddToDirectory(dir, strings.NewReader(log)) != io.ErrUnexpectedEOF {
+		s.End += 8
+		if s.AddToDirectory(dir, strings.NewReader(log)) != io.ErrUnexpectedEOF {
 			t.Errorf("%s: a short log went unnoticed", name)
 		}
 	}

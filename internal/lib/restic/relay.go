@@ -76,7 +76,8 @@ func (r *relay) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		delete(r.failed, key)
 	} else if req.Method != http.MethodDelete || r.failed[http.MethodPost+req.URL.Path] == nil {
 		// restic tries to delete a file whose upload has failed, and that may be refused.
-		if r.failed[key] = append(r.failed[key], err); len(r.failed[key]) >= maxAttempts {
+		r.failed[key] = append(r.failed[key], err)
+		if len(r.failed[key]) >= maxAttempts {
 			r.abort(err)
 		}
 	}
@@ -113,7 +114,8 @@ func (r *response) Write(p []byte) (int, error) {
 
 func (r *response) failure(req *http.Request) error {
 	missing := r.status == http.StatusNotFound || r.status == http.StatusRequestedRangeNotSatisfiable
-	switch file := req.URL.Path; {
+	file := req.URL.Path
+	switch {
 	case r.status < http.StatusBadRequest:
 		return nil
 	case !missing:

@@ -58,7 +58,8 @@ func (r Repository) open(ctx context.Context, dir *directory, operation func(con
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	s := &session{password: r.Password, program: program}
-	if s.relay, err = startRelay(ctx, r.Handler, cancel); err != nil {
+	s.relay, err = startRelay(ctx, r.Handler, cancel)
+	if err != nil {
 		return err
 	}
 	defer s.relay.close()
@@ -70,11 +71,13 @@ func (r Repository) open(ctx context.Context, dir *directory, operation func(con
 			return operation(ctx, s)
 		}
 		if dir != nil {
-			if s.dir, err = filepath.EvalSymlinks(dir.path); err != nil {
+			s.dir, err = filepath.EvalSymlinks(dir.path)
+			if err != nil {
 				return err
 			}
 		}
-		if s.temp, err = os.MkdirTemp(r.TempDir, "cube-restic-"); err != nil {
+		s.temp, err = os.MkdirTemp(r.TempDir, "cube-restic-")
+		if err != nil {
 			return fmt.Errorf("failed to create a temporary directory for restic: %w", err)
 		}
 		defer os.RemoveAll(s.temp)
@@ -122,7 +125,8 @@ func (s *session) run(ctx context.Context, c command) error {
 	if cause := cmp.Or(context.Cause(ctx), s.relay.failure()); cause != nil || err == nil {
 		return cause
 	}
-	switch code := cmd.ProcessState.ExitCode(); {
+	code := cmd.ProcessState.ExitCode()
+	switch {
 	case code == exitIncomplete && c.args[0] == "backup":
 		return errIncomplete
 	case code <= 0:
@@ -139,7 +143,8 @@ var changedPack = regexp.MustCompile(
 func (s *session) explain(line string) error {
 	text := strings.ReplaceAll(strings.TrimPrefix(line, "Fatal: "), s.relay.token, "***")
 	text = brief.Text(model.SanitizeText(text), maxMessage)
-	switch pack := changedPack.FindStringSubmatch(line); {
+	pack := changedPack.FindStringSubmatch(line)
+	switch {
 	case showsFullDisk(line):
 		return errors.New("the disk is full: no space left on device")
 	case pack != nil:

@@ -120,7 +120,8 @@ func (k *masterKey) parseIndex(file []byte) ([]indexedPack, error) {
 	if len(text) > 0 && text[0] == compressedFile {
 		decoder := newDecoder()
 		defer decoder.Close()
-		if text, err = decoder.DecodeAll(text[1:], nil); err != nil {
+		text, err = decoder.DecodeAll(text[1:], nil)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -147,7 +148,8 @@ func (k *masterKey) packMatches(pack []byte, blobs []indexedBlob) bool {
 	var want []byte
 	rest, content := pack, int64(0)
 	for _, b := range blobs {
-		if content += int64(b.Uncompressed); content > maxPackContent {
+		content += int64(b.Uncompressed)
+		if content > maxPackContent {
 			return false
 		}
 		if int64(b.Offset) != int64(len(pack)-len(rest)) || int64(b.Length) > int64(len(rest)) ||
@@ -207,7 +209,8 @@ func (k *masterKey) decrypt(sealed []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if mac.Write(text); !mac.Verify(sealed[end:]) {
+	mac.Write(text)
+	if !mac.Verify(sealed[end:]) {
 		return nil, errors.New("it is not encrypted with the repository's key")
 	}
 	stream.XORKeyStream(text, text)

@@ -82,7 +82,8 @@ func (p *PoolOf[H]) add(holder H, n int64) {
 		p.held = map[H]int64{}
 	}
 	p.total += n
-	if p.held[holder] += n; p.held[holder] == 0 {
+	p.held[holder] += n
+	if p.held[holder] == 0 {
 		delete(p.held, holder)
 	}
 }
@@ -101,7 +102,8 @@ func (p *PoolOf[H]) enqueue(holder H, rule Rule) *waiter {
 }
 
 func (p *PoolOf[H]) dequeue(holder H, i int) {
-	if p.waiting[holder] = slices.Delete(p.waiting[holder], i, i+1); len(p.waiting[holder]) == 0 {
+	p.waiting[holder] = slices.Delete(p.waiting[holder], i, i+1)
+	if len(p.waiting[holder]) == 0 {
 		delete(p.waiting, holder)
 	}
 }

@@ -159,7 +159,8 @@ func (b *Book) update(change func(*Record)) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	before := b.record
-	if change(&b.record); b.record != before {
+	change(&b.record)
+	if b.record != before {
 		b.Changed.Notify()
 	}
 }

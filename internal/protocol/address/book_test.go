@@ -30,7 +30,8 @@ func TestBookLearns(t *testing.T) {
 			t.Fatalf("after %s, a chosen or public address gave way to %s", step.what, got)
 		}
 	}
-	if b.Doubt(); b.External() != "192.0.2.4" || b.Record().Former != Of("192.0.2.3") {
+	b.Doubt()
+	if b.External() != "192.0.2.4" || b.Record().Former != Of("192.0.2.3") {
 		t.Errorf("in doubt: %+v", b.Record())
 	}
 	if got := Detected(Of("10.0.0.2"), Of("192.0.2.7"), b.Record()); got.External() != "" ||

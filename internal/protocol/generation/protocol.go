@@ -57,7 +57,8 @@ func (c CheckIn) Send(ctx context.Context, call session.CallFunc) (answer Answer
 	if err != nil {
 		return answer, err
 	}
-	if body, err = call(ctx, Method, body); err != nil {
+	body, err = call(ctx, Method, body)
+	if err != nil {
 		return answer, err
 	}
 	err = json.Unmarshal(body, &answer)

@@ -117,7 +117,8 @@ func (s *Store) Read(now int64, q rpc.HistoryQuery) *rpc.History {
 			continue
 		}
 		list := all[tierFor(q.Last)]
-		if list = list[search(list, from):]; len(list) > 0 {
+		list = list[search(list, from):]
+		if len(list) > 0 {
 			h.Series = append(h.Series, rpc.Series{SeriesKey: key, Points: slices.Clone(list)})
 		}
 	}

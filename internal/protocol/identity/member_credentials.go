@@ -96,7 +96,8 @@ func (c *Credentials) Install(m *model.MemberCredentials) error {
 
 	c.installing.Lock()
 	defer c.installing.Unlock()
-	if err = c.save(next.self.ID, m); err != nil {
+	err = c.save(next.self.ID, m)
+	if err != nil {
 		err = fmt.Errorf("%w: %w", ErrNotSaved, err)
 	}
 	c.current.Store(next)

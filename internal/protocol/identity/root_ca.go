@@ -34,10 +34,12 @@ func OpenRoot(t *model.Trust, clusterKey *seal.Key) (*Root, error) {
 		return nil, fmt.Errorf("failed to decrypt the root key: %w", err)
 	}
 	r := &Root{chain: t.Chain}
-	if r.key, err = x509.ParseECPrivateKey(der); err != nil {
+	r.key, err = x509.ParseECPrivateKey(der)
+	if err != nil {
 		return nil, fmt.Errorf("invalid root key: %w", err)
 	}
-	if r.certificate, err = x509.ParseCertificate(t.Root); err != nil {
+	r.certificate, err = x509.ParseCertificate(t.Root)
+	if err != nil {
 		return nil, fmt.Errorf("invalid root certificate: %w", err)
 	}
 	return r, nil

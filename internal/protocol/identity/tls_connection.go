@@ -55,7 +55,8 @@ func handshake(ctx context.Context, conn *tls.Conn, limit time.Duration) (*Conn,
 	c := &Conn{Conn: conn, closed: make(chan struct{})}
 	err := conn.HandshakeContext(ctx)
 	state := conn.ConnectionState()
-	if c.Protocol = state.NegotiatedProtocol; c.Protocol == "" && len(state.PeerCertificates) == 0 {
+	c.Protocol = state.NegotiatedProtocol
+	if c.Protocol == "" && len(state.PeerCertificates) == 0 {
 		c.Protocol = ProtocolHTTP
 	}
 	if err == nil && c.Protocol != ProtocolHTTP {

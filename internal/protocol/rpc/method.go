@@ -120,7 +120,8 @@ func (m method[In, Out]) call(ctx context.Context, call CallFunc, in *In) (*Out,
 	if err != nil {
 		return nil, fmt.Errorf("failed to encode the request for %s: %w", m.name, err)
 	}
-	if body, err = call(ctx, m.name, body); err != nil {
+	body, err = call(ctx, m.name, body)
+	if err != nil {
 		return nil, err
 	}
 	out, err := m.out.decode(body)

@@ -88,7 +88,8 @@ func (w worker) lend(ctx context.Context, path string, order any, repository htt
 		HTTP2: &http.HTTP2Config{MaxConcurrentStreams: maxRepositoryRequests}}, &singleConn{Conn: near})
 	httpio.Splice(call, far, stream)
 	stop()
-	switch o := l.outcome; {
+	o := l.outcome
+	switch {
 	case o == nil:
 		return nil, cmp.Or[error](context.Cause(ctx),
 			api.Errorf(api.CodeUnavailable, "the connection to the node was lost"))

@@ -79,7 +79,8 @@ func (s *Session) handleCall(base context.Context, h Handler, number uint32, bod
 		return fmt.Errorf("%w: the peer's pending calls exceed %d bytes", errProtocol, h.MaxCallBytes)
 	}
 	ctx, cancel := context.WithCancel(base)
-	switch err := s.incoming.start(number, cancel); {
+	err := s.incoming.start(number, cancel)
+	switch {
 	case errors.Is(err, errProtocol):
 		cancel()
 		return err
@@ -94,7 +95,8 @@ func (s *Session) handleCall(base context.Context, h Handler, number uint32, bod
 		defer s.callBytes.Add(-size)
 		defer cancel()
 		out, err := safeCall(ctx, h.Call, method, body)
-		if s.incoming.stop(number); ctx.Err() != nil {
+		s.incoming.stop(number)
+		if ctx.Err() != nil {
 			return // the call was canceled
 		}
 		if err == nil && len(out) > maxFrame {

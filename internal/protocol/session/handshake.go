@@ -193,7 +193,8 @@ func serverHandshake(ctx context.Context, conn net.Conn, check func(Hello) error
 				"this agent requires protocol version %d, got %d: upgrade the servers before the clients",
 				version, ver))
 		}
-		if h, err = decodeHello(kind, body); err != nil {
+		h, err = decodeHello(kind, body)
+		if err != nil {
 			return reject(conn, err)
 		}
 		if check != nil {

@@ -111,7 +111,8 @@ func (p *keepalive) timedOut() (sentAt time.Duration, yes bool) {
 func (p *keepalive) probe(now, lastRead time.Duration) (time.Duration, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.heard(lastRead); p.unanswered > 0 {
+	p.heard(lastRead)
+	if p.unanswered > 0 {
 		return 0, false
 	}
 	return p.sent(now, pingTimeout), true

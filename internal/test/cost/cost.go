@@ -116,7 +116,8 @@ func update(file, section string, got Counts,
 	want := Counts{}
 	for _, line := range strings.Split(sections[at], "\n")[1:] {
 		amount, kind, _ := strings.Cut(strings.TrimSpace(line), "  ")
-		if want[kind], err = strconv.ParseFloat(amount, 64); err != nil {
+		want[kind], err = strconv.ParseFloat(amount, 64)
+		if err != nil {
 			return "", nil, fmt.Errorf("counts.txt has an invalid line: %q", line)
 		}
 	}

@@ -58,7 +58,8 @@ func TestAttackStreamAfterRevocation(t *testing.T) {
 			if _, err := s.API().GrantRole(ctx, other, api.WriteMeta{}); err != nil {
 				t.Fatal(err)
 			}
-			if time.Sleep(3 * time.Second); len(ended) > 0 {
+			time.Sleep(3 * time.Second)
+			if len(ended) > 0 {
 				t.Fatalf("%s: a stream ended early: %v", s.Name, <-ended)
 			}
 			if grant.For == 0 {
@@ -66,7 +67,8 @@ func TestAttackStreamAfterRevocation(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if time.Sleep(5 * time.Second); len(ended) != cap(ended) {
+			time.Sleep(5 * time.Second)
+			if len(ended) != cap(ended) {
 				t.Fatalf("%s: only %d streams have ended", s.Name, len(ended))
 			}
 			for range cap(ended) {

@@ -65,10 +65,12 @@ func TestAutoscaling(t *testing.T) {
 		if api.CodeOf(err) != api.CodeConflict || !strings.Contains(err.Error(), "between 2 and 9") {
 			t.Errorf("scaling beyond the maximum: %v", err)
 		}
-		if _, err = client.ScaleJob(ctx, "shop:web", api.ScaleRequest{Count: 4}, api.WriteMeta{}); err != nil {
+		_, err = client.ScaleJob(ctx, "shop:web", api.ScaleRequest{Count: 4}, api.WriteMeta{})
+		if err != nil {
 			t.Fatal(err)
 		}
-		if plan, err = client.PlanJobs(ctx, api.Submission{Source: source("1")}); err != nil || plan.Changes() {
+		plan, err = client.PlanJobs(ctx, api.Submission{Source: source("1")})
+		if err != nil || plan.Changes() {
 			t.Errorf("plan of the unchanged file: %+v, %v", plan, err)
 		}
 		c.Submit(source("1"))
@@ -81,10 +83,12 @@ func TestAutoscaling(t *testing.T) {
 			}
 			return nil
 		})
-		if _, err = client.ScaleJob(ctx, "shop:web", api.ScaleRequest{Count: 2}, api.WriteMeta{}); err != nil {
+		_, err = client.ScaleJob(ctx, "shop:web", api.ScaleRequest{Count: 2}, api.WriteMeta{})
+		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err = client.RevertJob(ctx, "shop:web", api.RevertRequest{}, api.WriteMeta{}); err != nil {
+		_, err = client.RevertJob(ctx, "shop:web", api.RevertRequest{}, api.WriteMeta{})
+		if err != nil {
 			t.Fatal(err)
 		}
 		wantJob("after a revert", 3, 2)

@@ -121,7 +121,8 @@ func TestRestoreOnServerWithClient(t *testing.T) {
 				if test.running {
 					time.Sleep(15 * time.Minute)
 					refused, _, err := c.Up().RefusedClients(t.Context(), api.Query{})
-					if a.check(err); len(refused) != 1 || a.Instances() != 1 {
+					a.check(err)
+					if len(refused) != 1 || a.Instances() != 1 {
 						t.Fatalf("got %d instances and refused %v, want one of each", a.Instances(), refused)
 					}
 					replaced.restore(t, c)
@@ -132,7 +133,8 @@ func TestRestoreOnServerWithClient(t *testing.T) {
 				for range 2 { // The switch must survive a restart.
 					time.Sleep(2 * time.Minute) // The lost node is marked as down.
 					c.NodesReady(1, 0)
-					if c.Runs("web", 2, time.Minute); a.Instances() != 2 {
+					c.Runs("web", 2, time.Minute)
+					if a.Instances() != 2 {
 						t.Fatalf("the machine runs %d instances, want 2", a.Instances())
 					}
 					a.check(a.Stop())
@@ -165,7 +167,8 @@ func TestRestoredJobDisplacesUnknownInstance(t *testing.T) {
 				c.counts("during the hold", 1)
 				c.resume()
 				for range 600 {
-					if time.Sleep(50 * time.Millisecond); c.Clients[0].Instances() > 1 {
+					time.Sleep(50 * time.Millisecond)
+					if c.Clients[0].Instances() > 1 {
 						t.Fatal("both versions are running")
 					}
 				}

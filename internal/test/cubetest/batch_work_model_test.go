@@ -136,7 +136,8 @@ func (d workDriver) Start(ctx context.Context, c *driver.Config,
 		return h, started, err
 	}
 	a := &attempt{workDriver: d, task: c.Task, piece: c.Job, id: c.ID, handle: h, started: started}
-	if a.job, _, _ = strings.Cut(c.Job, "-"); a.job == c.Job {
+	a.job, _, _ = strings.Cut(c.Job, "-")
+	if a.job == c.Job {
 		a.piece = fmt.Sprintf("%s[%d]", c.Task, c.Slot)
 	}
 	path := c.Env["CUBE_TOKEN_FILE"]

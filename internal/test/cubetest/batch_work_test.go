@@ -269,7 +269,8 @@ func (o *batchOperator) finish(*app) {
 		}
 	}
 	for o.readResults(); len(o.results) < len(o.runs) && !o.failed(); o.readResults() {
-		if o.pause(10); ctx.Err() != nil {
+		o.pause(10)
+		if ctx.Err() != nil {
 			o.fail("results are missing:\n%s", o.cube("task runs piece").out)
 		}
 	}

@@ -232,7 +232,8 @@ func (a *Agent) TryStart() (err error) {
 	}
 	var running *agent.Agent
 	if agent.NewCopyCheck(cfg, a.log) == nil {
-		if running, err = open(); err != nil {
+		running, err = open()
+		if err != nil {
 			return err
 		}
 	}
@@ -259,7 +260,8 @@ func (a *Agent) run(ctx context.Context, cfg config.Config, running *agent.Agent
 		if ctx.Err() != nil {
 			return nil
 		}
-		if running, err = open(); err != nil {
+		running, err = open()
+		if err != nil {
 			return err
 		}
 	}

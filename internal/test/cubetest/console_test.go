@@ -115,7 +115,8 @@ func TestConsoleAndSingleWriter(t *testing.T) {
 
 		c.Submit(db("run_for = \"1s\"\nexit_code = 1"))
 		time.Sleep(time.Minute) // virtual time
-		if a = c.open(api.ConsoleRequest{Instance: 1}); a.Volumes[0].Reads() || a.NodeID != home {
+		a = c.open(api.ConsoleRequest{Instance: 1})
+		if a.Volumes[0].Reads() || a.NodeID != home {
 			t.Errorf("for a crashing instance, the console has %+v on %s", a.Volumes, a.NodeName)
 		}
 		instance := func(live bool) func(*api.JobStatus) bool {

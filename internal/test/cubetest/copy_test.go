@@ -37,7 +37,8 @@ func newCopies(c *Cluster, seed uint64) *copies {
 }
 
 func (s *copies) strike() (what string) {
-	switch clone := s.all[s.r.IntN(len(s.all))]; {
+	clone := s.all[s.r.IntN(len(s.all))]
+	switch {
 	case s.r.IntN(4) > 0:
 		return ""
 	case clone.Running():

@@ -87,7 +87,8 @@ func (t *dataset) givenUp() bool {
 // excuseFor is like consent.allows for all excuses. It returns the name of one, or "".
 func (t *dataset) excuseFor(at place, found []string) string {
 	endsBackups := func(c *consent) bool { return !c.revoked && c.kind == "backups" && c.volume == t.name }
-	switch c := t.consentTo(at, found); {
+	c := t.consentTo(at, found)
+	switch {
 	case c != nil && !c.since.IsZero():
 		return "consent: replaced since a stated time"
 	case c != nil:

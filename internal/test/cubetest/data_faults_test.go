@@ -162,7 +162,8 @@ func (o *operator) repair(m *Agent) {
 	o.tell("%s is repaired", m.Name)
 	delete(o.faults, m)
 	o.partition()
-	if m.Engine.Recover(); !m.Running() {
+	m.Engine.Recover()
+	if !m.Running() {
 		m.Return()
 	}
 	if !o.awaitNode(m) {

@@ -151,7 +151,8 @@ func TestWipedVolumeStaysEmptiedAfterAMove(t *testing.T) {
 		o.wipeVolume(db)
 		o.enter("volume move db-data_db -to " + machineAfter(o.dataOf(db).machine))
 		o.pause(30)
-		if o.readReports(); !o.dataOf(db).reported {
+		o.readReports()
+		if !o.dataOf(db).reported {
 			o.fail("the wipe is not reported:\n%s", o.cube("status").out)
 		}
 	})
@@ -283,7 +284,8 @@ func TestBackupsGoOnForABorrower(t *testing.T) {
 		for _, stop := range []string{"stop db", "stop -purge db"} {
 			o.must(stop)
 			last := o.backupsOf(db.volume)[1]
-			if o.pause(70); o.backupsOf(db.volume)[1] == last {
+			o.pause(70)
+			if o.backupsOf(db.volume)[1] == last {
 				o.fail("backups have ended")
 			}
 		}
@@ -339,7 +341,8 @@ func TestRebuiltServersRecognizeARecoveredCopy(t *testing.T) {
 		o.must("volume recover db-data_db")
 		o.rebuildServers()
 		o.pause(60)
-		if o.observe(); !db.settled {
+		o.observe()
+		if !db.settled {
 			o.fail("db doesn't run:\n%s", o.cube("status db").out)
 		}
 	})
@@ -371,7 +374,8 @@ func TestNewestCopyConnectsBeforeItsPredecessor(t *testing.T) {
 		o.restoreOnNewServer()
 		o.repair(second)
 		o.resumeCluster()
-		if o.pause(90); o.dataOf(db).machine != machineAfter(second.Name) {
+		o.pause(90)
+		if o.dataOf(db).machine != machineAfter(second.Name) {
 			o.fail("db went back to %s", o.dataOf(db).place)
 		}
 	})
@@ -529,7 +533,8 @@ func TestMachineRejoinsAfterARestoreOntoItsNewDisk(t *testing.T) {
 		}
 		o.rejoin(m)
 		o.pause(60)
-		if o.observe(); !db.settled {
+		o.observe()
+		if !db.settled {
 			o.fail("db doesn't run:\n%s", o.cube("status db").out)
 		}
 	})

@@ -42,7 +42,8 @@ func TestHoldKeepsAMovedDatabaseRunning(t *testing.T) {
 			o.fail("the instance was replaced during the hold")
 		}
 		o.must("operator resume")
-		if o.keepsWriting(db, second); !db.settled {
+		o.keepsWriting(db, second)
+		if !db.settled {
 			o.fail("db doesn't run:\n%s", o.cube("status db").out)
 		}
 	})
@@ -59,7 +60,8 @@ func TestLateNodeKeepsItsDatabase(t *testing.T) {
 		o.expect(0, "operator resume -yes", "Absent: "+m.Name, "db waits")
 		o.repair(m)
 		o.pause(30)
-		if o.observe(); o.keepsWriting(db, m) != before || !db.settled {
+		o.observe()
+		if o.keepsWriting(db, m) != before || !db.settled {
 			o.fail("db was restarted:\n%s", o.cube("status db").out)
 		}
 	})
@@ -76,7 +78,8 @@ func TestNewerFileCanBeRunDuringTheHold(t *testing.T) {
 		o.pause(15 * 60) // longer than the deadlines of its deployment
 		o.must("operator resume")
 		o.pause(30)
-		if o.observe(); !db.settled || !continues(o.dataOf(db).rows, before.rows) {
+		o.observe()
+		if !db.settled || !continues(o.dataOf(db).rows, before.rows) {
 			o.fail("db doesn't go on with its data:\n%s", o.cube("status db").out)
 		}
 	})

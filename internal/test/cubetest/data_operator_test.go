@@ -347,7 +347,8 @@ func (o *operator) destroyAndUndo(a *app) {
 	o.switchBack(o.follow(undo))
 	o.insist(o.edit(a, func(f *taskFile) { f.edit += when(a.array, "-again") }))
 	o.pause(10)
-	if o.observe(); a.settled && !continues(o.find(inVolume)[0].rows, before[0].rows) {
+	o.observe()
+	if a.settled && !continues(o.find(inVolume)[0].rows, before[0].rows) {
 		o.fail("no undo: the rows of %s are not back\n%s", before[0].place, s.out)
 	}
 }

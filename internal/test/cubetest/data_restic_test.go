@@ -55,7 +55,8 @@ func (r resticTwin) Run(ctx context.Context, send restic.Request, dir string, ar
 	if !signal.Pause(ctx, 500*time.Millisecond) { // restic derives its key, which gives faults a chance to strike
 		return ctx.Err()
 	}
-	switch last := len(args) - 1; {
+	last := len(args) - 1
+	switch {
 	case args[0] == "check", args[0] == "prune", args[last] == "--help":
 		return nil
 	case args[last] == "masterkey": // Nothing is encrypted.

@@ -18,7 +18,8 @@ func replayShared(t *testing.T, story func(o *operator, db *app)) {
 			t.Fatal("the seed has no shared directory")
 		}
 		story(o, o.apps[0])
-		if o.observe(); !o.apps[0].settled {
+		o.observe()
+		if !o.apps[0].settled {
 			o.fail("db doesn't run:\n%s", o.cube("status "+o.apps[0].job).out)
 		}
 	})

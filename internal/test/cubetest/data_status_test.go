@@ -74,7 +74,8 @@ func TestRestoredInstancesAreUnconfirmed(t *testing.T) {
 			jobs, _, err := c.Up().ListJobs(t.Context(), api.Query{})
 			c.Servers[0].check(err)
 			job, _, err := c.Up().Job(t.Context(), "web", api.Query{})
-			if c.Servers[0].check(err); jobs[0].Unconfirmed != want || job.Summary.Unconfirmed != want {
+			c.Servers[0].check(err)
+			if jobs[0].Unconfirmed != want || job.Summary.Unconfirmed != want {
 				t.Errorf("got %+v and %+v, want %d unconfirmed", jobs[0], job.Summary, want)
 			}
 		}
@@ -105,13 +106,15 @@ func TestDeletingTheServerDirectoryKeepsVolumes(t *testing.T) {
 				a.cfg.Server.AfterApply = nil // It starts a new log.
 			}
 			a.Start()
-			if time.Sleep(time.Minute); servers == 1 {
+			time.Sleep(time.Minute)
+			if servers == 1 {
 				backup.restore(t, c)
 				c.resume()
 			}
 			time.Sleep(5 * time.Minute)
 			status, _, err := a.API().ClusterStatus(t.Context(), api.Query{})
-			if a.check(err); status.Healthy != servers || len(status.Problems) > 0 {
+			a.check(err)
+			if status.Healthy != servers || len(status.Problems) > 0 {
 				t.Errorf("with %d servers, the status is %+v", servers, status)
 			}
 			if _, err := os.Stat(rows); err != nil || c.Runs("db", 1, time.Minute)[0].NodeName != a.Name {

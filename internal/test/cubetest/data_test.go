@@ -347,7 +347,8 @@ func (o *operator) bringBack(a *app) {
 		o.consents = !intact || a.count > 1 || o.lostRecords
 		o.try("%s -detach", o.edit(a, func(f *taskFile) { f.edit = fmt.Sprint("round", round) }))
 		o.pause(20)
-		if o.observe(); !a.settled {
+		o.observe()
+		if !a.settled {
 			status := o.cube("status " + a.job)
 			if strings.Contains(status.out, "lower the count") {
 				o.insist("task scale " + a.job + "/" + a.task + " 1")

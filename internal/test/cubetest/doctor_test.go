@@ -71,7 +71,8 @@ func (c *Cluster) diagnoses(on *Agent, want ...string) (report *api.DoctorReport
 	c.t.Helper()
 	c.Eventually(fmt.Sprintf("the findings %q", want), 3*time.Minute, func(context.Context) error {
 		var got []string
-		if got, report = c.diagnosis(on); !slices.Equal(got, want) {
+		got, report = c.diagnosis(on)
+		if !slices.Equal(got, want) {
 			time.Sleep(5 * time.Second)
 			return fmt.Errorf("got %q: %+v", got, report.Findings)
 		}

@@ -61,7 +61,8 @@ func TestDrainWithLeaderChange(t *testing.T) {
 					if status.Moved() < moved {
 						t.Errorf("moved instance count dropped from %d to %d", moved, status.Moved())
 					}
-					if moved = status.Moved(); moved >= 2 && !crashed {
+					moved = status.Moved()
+					if moved >= 2 && !crashed {
 						crashed = true
 						c.Leader().Crash()
 					}

@@ -122,11 +122,13 @@ func TestExecOverWebSocket(t *testing.T) {
 			ended := make(chan string, 1)
 			secret := token("brief-"+s.Name, api.RoleDeveloper, api.DefaultNamespace)
 			go func() { ended <- c.execLikeBrowser(s, secret, id, "sleep 1h", nil) }()
-			if time.Sleep(5 * time.Second); len(ended) > 0 {
+			time.Sleep(5 * time.Second)
+			if len(ended) > 0 {
 				t.Fatalf("%s: ended early: %s", s.Name, <-ended)
 			}
 			c.revokeTokens("brief-" + s.Name)
-			if time.Sleep(5 * time.Second); len(ended) == 0 {
+			time.Sleep(5 * time.Second)
+			if len(ended) == 0 {
 				t.Fatalf("%s: the session has outlived its token", s.Name)
 			}
 		}

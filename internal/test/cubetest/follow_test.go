@@ -83,7 +83,8 @@ func (n *nodeTable) reached(name string) (ids []api.ID, err error) {
 func (n *nodeTable) reaches(name string, want int, within time.Duration) (ids []api.ID) {
 	n.c.t.Helper()
 	n.c.Eventually(fmt.Sprint(want, " instances of ", name), within, func(context.Context) (err error) {
-		if ids, err = n.reached(name); len(ids) != want {
+		ids, err = n.reached(name)
+		if len(ids) != want {
 			return fmt.Errorf("got %v, %v", ids, err)
 		}
 		return nil
@@ -355,7 +356,8 @@ func TestLeaderLearnsWhatEdgeHas(t *testing.T) {
 		}
 		_, err := c.Up().DrainNode(t.Context(), c.Clients[0].Name, api.DrainRequest{Deadline: time.Minute},
 			api.WriteMeta{})
-		if shows(api.EdgeDraining); err != nil || !edge.Ingress().Draining {
+		shows(api.EdgeDraining)
+		if err != nil || !edge.Ingress().Draining {
 			t.Errorf("the edge doesn't know that it is draining: %v", err)
 		}
 	})

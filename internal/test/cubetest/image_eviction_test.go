@@ -142,7 +142,8 @@ func TestOldVersionsMakeRoomOnANode(t *testing.T) {
 			for name := range images.Range {
 				tags = append(tags, strings.TrimPrefix(name.(string), "web:"))
 			}
-			if slices.Sort(tags); strings.Join(tags, "") != step.want {
+			slices.Sort(tags)
+			if strings.Join(tags, "") != step.want {
 				t.Fatalf("with version %d, the node has the images %v, want %s", i+1, tags, step.want)
 			}
 		}

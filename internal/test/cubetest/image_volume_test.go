@@ -203,7 +203,8 @@ func TestImageVolumesOfAProject(t *testing.T) {
 				dirs = append(dirs, filepath.Join(v.Path, v.Subpath))
 			}
 		})
-		if slices.Sort(dirs); len(slices.Compact(dirs)) != 6 {
+		slices.Sort(dirs)
+		if len(slices.Compact(dirs)) != 6 {
 			c.t.Fatalf("three instances with two VOLUMEs have %q", dirs)
 		}
 

@@ -64,7 +64,8 @@ func (c *Cluster) scrape(client *rest.Client) scraped {
 			at := strings.LastIndexByte(line, ' ')
 			key := target + line[:at]
 			_, duplicate := out[key]
-			if out[key], err = strconv.ParseFloat(strings.TrimSpace(line[at:]), 64); err != nil || duplicate {
+			out[key], err = strconv.ParseFloat(strings.TrimSpace(line[at:]), 64)
+			if err != nil || duplicate {
 				c.t.Fatalf("%sreturned an invalid or duplicate series: %s", target, line)
 			}
 		}

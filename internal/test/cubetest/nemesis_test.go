@@ -131,7 +131,8 @@ func (n *nemesis) restartable() []*Agent {
 // sicken injects or ends a fault that leaves its machine running.
 func (n *nemesis) sicken() (what string) {
 	server, node := n.Servers[n.r.IntN(len(n.Servers))], n.Clients[n.r.IntN(len(n.Clients))]
-	switch k := n.r.IntN(14); {
+	k := n.r.IntN(14)
+	switch {
 	case k >= 12:
 		percent := []int{0, 95, 100, 100}[n.r.IntN(4)]
 		node.Disk.Fill(percent)
@@ -196,7 +197,8 @@ func (n *nemesis) correctClocks() {
 func (n *nemesis) crashOrCut() (what string) {
 	all := n.restartable()
 	a, b := all[n.r.IntN(len(all))], all[n.r.IntN(len(all))]
-	switch k := n.r.IntN(13); {
+	k := n.r.IntN(13)
+	switch {
 	case k < 3 && a.Running():
 		how := []memnet.Death{memnet.Reset, memnet.Blackhole}[n.r.IntN(2)]
 		what = fmt.Sprintf("crash %s (%d)", a.Name, how)
@@ -268,7 +270,8 @@ func (n *nemesis) corruptState(a *Agent) (what string) {
 		return ""
 	}
 	var err error
-	switch k := n.r.IntN(4); {
+	k := n.r.IntN(4)
+	switch {
 	case k == 0:
 		what, err = ", and delete its state", os.RemoveAll(a.stateFile()) // It may still be gone.
 	case k == 1 && n.kept[a] != nil:
@@ -409,7 +412,8 @@ func (w *writer) write(ctx context.Context) {
 	meta := api.WriteMeta{RequestID: fmt.Sprintf("request-%d", w.requests)}
 	count := 0
 	var do func() error
-	switch k := w.r.IntN(10); {
+	k := w.r.IntN(10)
+	switch {
 	case k == 0 && job.acknowledged:
 		do = func() error { _, err := cluster.StopJob(ctx, name, api.StopRequest{}, meta); return err }
 	case k == 1:

@@ -136,7 +136,8 @@ func TestRecoveryAsksOnceForEverything(t *testing.T) {
 		o.lose(m)
 		o.pause(120)
 		plan, err := o.Up().PlanNodeRecovery(o.t.Context(), m.Name)
-		if m.check(err); plan.Steps[0].Lost < 3*time.Minute {
+		m.check(err)
+		if plan.Steps[0].Lost < 3*time.Minute {
 			o.t.Errorf("the loss ends when the node went down: %+v", plan.Steps[0])
 		}
 		o.recoverAtOnce(m, "ALL its data", "no instance waits for", "in the trash")
@@ -298,7 +299,8 @@ func TestRecoveryPassesOverALostStore(t *testing.T) {
 		m.check(os.RemoveAll(second))
 		m.check(os.WriteFile(second, nil, 0o600))
 		o.expect(0, "node recover "+m.Name, second+" can't be read", "Restored volume db-data_db")
-		if o.pause(30); o.machineOf("db") == m || o.dataOf(db).rows[0] != first {
+		o.pause(30)
+		if o.machineOf("db") == m || o.dataOf(db).rows[0] != first {
 			o.fail("db doesn't run with its rows:\n%s", o.cube("status db").out)
 		}
 	}, func(o *operator) {

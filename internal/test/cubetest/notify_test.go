@@ -227,7 +227,8 @@ func TestFailingWebhooks(t *testing.T) {
 		if strings.Contains(shown, `"broken"`) {
 			t.Errorf("the problem is still shown: %s", shown)
 		}
-		if shown += s.log.String(); strings.Contains(shown, webhookSecret) || strings.Contains(shown, "10.0.9.1") {
+		shown += s.log.String()
+		if strings.Contains(shown, webhookSecret) || strings.Contains(shown, "10.0.9.1") {
 			t.Errorf("the URL was revealed:\n%s", shown)
 		}
 	})

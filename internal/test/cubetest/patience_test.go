@@ -81,7 +81,8 @@ func (c *Cluster) deployed(job string, version uint64) error {
 			c.t.Fatalf("%s is %s after %d restarts: %s", a.Name, a.Phase, a.Restarts, a.Message)
 		}
 	}
-	switch d := status.Deployment; {
+	d := status.Deployment
+	switch {
 	case status.Job.Version != version || (d != nil && d.Status == api.DeploymentFailed):
 		c.t.Fatalf("the deployment of version %d failed: %+v", version, d)
 	case d == nil || d.Version != version || d.Status != api.DeploymentSuccessful:
@@ -164,7 +165,8 @@ func TestFailoverTimes(t *testing.T) {
 				_ = old.Stop() // errors are expected while disconnected
 				old.Return()
 			}
-			if slices.Sort(took); took[len(took)/2] > limit { // A split vote can delay any single one.
+			slices.Sort(took)
+			if took[len(took)/2] > limit { // A split vote can delay any single one.
 				t.Errorf("death %d: failovers took %v, want up to %s", how, took, limit)
 			}
 		}
@@ -217,7 +219,8 @@ func TestIrreplaceableInstancesOutlastAnOutage(t *testing.T) {
 			if down := c.logged("marking nodes as down"); down != outages+1 {
 				t.Fatalf("the node was down %d times", down)
 			}
-			if c.Net.Heal(); restart {
+			c.Net.Heal()
+			if restart {
 				node.Start()
 			}
 			time.Sleep(time.Minute)

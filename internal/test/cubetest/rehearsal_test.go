@@ -164,7 +164,8 @@ func TestRehearsalEndsWithWhoeverDies(t *testing.T) {
 						o.repair(m)
 					}
 				}, api.WriteMeta{})
-				if cancel(); err == nil {
+				cancel()
+				if err == nil {
 					o.t.Errorf("the rehearsal has a result, although the %s died while %s", victim, stage)
 				}
 				o.awaitNoRehearsal()

@@ -57,7 +57,8 @@ func (c oneOffs) must(_ any, err error) {
 func (c oneOffs) await(what string, met func(*api.JobStatus) bool) (status *api.JobStatus) {
 	c.t.Helper()
 	c.Eventually(what, 3*time.Minute, func(ctx context.Context) (err error) {
-		if status, _, err = c.Up().Job(ctx, c.job, api.Query{}); err == nil && !met(status) {
+		status, _, err = c.Up().Job(ctx, c.job, api.Query{})
+		if err == nil && !met(status) {
 			err = fmt.Errorf("deployment %+v, releases %+v, evaluation %+v", status.Deployment, status.Releases,
 				status.Evaluation)
 		}
@@ -278,7 +279,8 @@ func TestReleaseStepAndSingleWriter(t *testing.T) {
 		c.runs("app", 1)
 
 		c.Submit(app("app:2", `"data"`))
-		if step = c.step(4); step.Volumes[0].Reads() {
+		step = c.step(4)
+		if step.Volumes[0].Reads() {
 			t.Error("the step cannot write to a volume that it lists")
 		}
 		c.runs("app")

@@ -132,7 +132,8 @@ func (d registryDriver) ResolveTag(_ context.Context, q model.TagQuery, _ bool) 
 	r := d.registry
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.lookups++; r.down || r.images[q.Image] == nil {
+	r.lookups++
+	if r.down || r.images[q.Image] == nil {
 		return "", errRegistryDown
 	}
 	return r.images[q.Image].digest, nil

@@ -286,7 +286,8 @@ func (o *releaser) shipFix(*app) {
 	o.push("app:latest", flawless)
 	o.run("")
 	for round := 0; !o.runsNewest(); round++ {
-		if o.pause(10); round == 60 {
+		o.pause(10)
+		if round == 60 {
 			o.fail("the fix doesn't take over:\n%s%s", o.cube("status shop").out, o.cube("task timeline shop").out)
 			return
 		}

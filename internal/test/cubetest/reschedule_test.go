@@ -56,7 +56,8 @@ func TestReschedule(t *testing.T) {
 					}
 					slices.SortFunc(allocs,
 						func(a, b *api.Allocation) int { return int(a.CreateIndex) - int(b.CreateIndex) })
-					if waits = status.Evaluation; len(allocs) != round+1 || waits == nil ||
+					waits = status.Evaluation
+					if len(allocs) != round+1 || waits == nil ||
 						waits.Status != api.EvalWaiting {
 						return fmt.Errorf("%d instances, evaluation %+v", len(allocs), waits)
 					}

@@ -146,7 +146,8 @@ func TestAttackBrowserEscalation(t *testing.T) {
 				r, _ := http.NewRequest(method, "http://cube"+path, strings.NewReader("{}"))
 				resp, err := bearer{c, s.IP + ":5556", token}.RoundTrip(r)
 				s.check(err)
-				if resp.Body.Close(); resp.StatusCode != http.StatusForbidden {
+				resp.Body.Close()
+				if resp.StatusCode != http.StatusForbidden {
 					t.Errorf("%s: got %s", request, resp.Status)
 				}
 			}

@@ -289,7 +289,8 @@ func TestSSOGivesNothingThatLasts(t *testing.T) {
 				t.Fatal(err)
 			}
 			text, _ := io.ReadAll(response.Body)
-			if response.Body.Close(); !strings.Contains(string(text), "cannot be managed with single sign-on") {
+			response.Body.Close()
+			if !strings.Contains(string(text), "cannot be managed with single sign-on") {
 				t.Errorf("%s: %s", request, text)
 			}
 		}

@@ -140,7 +140,8 @@ func TestAttackLoginTwiceAndKeepStreaming(t *testing.T) {
 				}
 			})
 		}
-		if wg.Wait(); len(logins) != 1 {
+		wg.Wait()
+		if len(logins) != 1 {
 			t.Fatalf("%d logins with one invitation", len(logins))
 		}
 		token := <-logins
@@ -199,7 +200,8 @@ func TestAttackTokenOutlivesItsCreator(t *testing.T) {
 		if api.CodeOf(err) != api.CodeForbidden {
 			t.Errorf("token with a longer lifetime: %v", err)
 		}
-		if _, err = temporary.Login(t.Context(), api.WriteMeta{}); api.CodeOf(err) != api.CodeInvalid {
+		_, err = temporary.Login(t.Context(), api.WriteMeta{})
+		if api.CodeOf(err) != api.CodeInvalid {
 			t.Errorf("login with a token: %v", err)
 		}
 	})

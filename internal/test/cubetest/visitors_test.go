@@ -54,7 +54,8 @@ func (n *nodeTable) visit(path string, every time.Duration, answer func(*table.B
 					b.Release()
 					q.Version = b.Version()
 				}
-				if q.Outcome = answer(b); q.Outcome != "" {
+				q.Outcome = answer(b)
+				if q.Outcome != "" {
 					n.Outcomes.Record(q, time.Now())
 				}
 			}

@@ -51,7 +51,8 @@ func moveWithFault(t *testing.T, victim string, stage api.VolumeMoveStage) {
 	for index, reads := uint64(0), 0; move.Stage != stage; reads++ {
 		all, meta, err := leader.API().ListVolumeMoves(ctx, api.Query{Index: index, Wait: time.Minute})
 		check(err)
-		if move, index = all[0], meta.Index; move.Ended() || reads > 20 {
+		move, index = all[0], meta.Index
+		if move.Ended() || reads > 20 {
 			t.Fatalf("the move did not reach stage %s: %+v", stage, move)
 		}
 	}

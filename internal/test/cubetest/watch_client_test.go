@@ -89,7 +89,8 @@ func (t *tab) record() {
 		err = json.Unmarshal(header, &m)
 		if err == nil && kind == websocket.MessageBinary {
 			var r io.Reader
-			if r, err = gzip.NewReader(bytes.NewReader(compressed)); err == nil {
+			r, err = gzip.NewReader(bytes.NewReader(compressed))
+			if err == nil {
 				m.Body, err = io.ReadAll(r)
 			}
 		}

@@ -120,7 +120,8 @@ func TestWatchWithManyTabs(t *testing.T) {
 					bodies, tab.bytes)
 			}
 		}
-		if reads = c.metric(s, "cube_reads_total") - reads; reads == 0 || reads > elapsed {
+		reads = c.metric(s, "cube_reads_total") - reads
+		if reads == 0 || reads > elapsed {
 			t.Errorf("%d tabs caused %d reads in %d s", tabs, reads, elapsed)
 		}
 	})
@@ -321,7 +322,8 @@ func TestWatchWithSlowClient(t *testing.T) {
 		}
 		go slow.record()
 		for sub := 1; sub <= 16; sub++ {
-			if slow.shows(sub, `"x:10"`, time.Second); len(slow.received(sub)) > 3 {
+			slow.shows(sub, `"x:10"`, time.Second)
+			if len(slow.received(sub)) > 3 {
 				t.Errorf("%d bodies were queued for subscription %d", len(slow.received(sub)), sub)
 			}
 		}

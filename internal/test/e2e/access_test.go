@@ -235,7 +235,8 @@ func echoesFrom(from network, protocol, address string, timeout time.Duration) b
 			}
 			defer conn.Close()
 			conn.SetDeadline(time.Now().Add(timeout))
-			if _, err = conn.WriteToUDPAddrPort([]byte("hello"), netip.MustParseAddrPort(address)); err == nil {
+			_, err = conn.WriteToUDPAddrPort([]byte("hello"), netip.MustParseAddrPort(address))
+			if err == nil {
 				_, err = conn.Read(make([]byte, 5))
 			}
 			return err
@@ -249,7 +250,8 @@ func echoesFrom(from network, protocol, address string, timeout time.Duration) b
 	}
 	defer conn.Close()
 	conn.SetDeadline(time.Now().Add(timeout))
-	if _, err = io.WriteString(conn, "hello"); err == nil {
+	_, err = io.WriteString(conn, "hello")
+	if err == nil {
 		_, err = conn.Read(make([]byte, 5))
 	}
 	return err == nil
@@ -279,7 +281,8 @@ func (m *accessMatrix) try(allowed bool) (surprises error) {
 			}
 		}
 	}
-	if calls.Wait(); len(untried) > 0 {
+	calls.Wait()
+	if len(untried) > 0 {
 		m.t.Fatalf("nothing tries these cells: %q", slices.Collect(maps.Keys(untried)))
 	}
 	return surprises

@@ -83,7 +83,8 @@ func (f *backupFleet) storedMoment(then ...string) string {
 	waittest.Eventually(f.t, "the log is stored", generous, func() error {
 		_, out := f.cube("volume", "backup", "list", "-t", "{{(index .Backups 0).LogUntil.UnixMilli}}", "ledger")
 		var until int64
-		if fmt.Sscan(out, &until); until <= now.UnixMilli() {
+		fmt.Sscan(out, &until)
+		if until <= now.UnixMilli() {
 			return fmt.Errorf("it ends at %s", out)
 		}
 		return nil

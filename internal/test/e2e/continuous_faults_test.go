@@ -72,7 +72,8 @@ func checkOrders(t *testing.T, acknowledged, restored string) {
 		t.Fatalf("%d orders were placed, and the restored ones have holes or are missing: %q", len(times), restored)
 	}
 	want, _ := strconv.ParseFloat(times[len(times)-1], 64)
-	if t.Logf("%.1f s of writes are lost", want-got); want-got > api.MaxLogLag.Seconds() {
+	t.Logf("%.1f s of writes are lost", want-got)
+	if want-got > api.MaxLogLag.Seconds() {
 		t.Error("that is too much")
 	}
 }
@@ -198,7 +199,8 @@ func (f *backupFleet) pieces() (newest []string, archives int) {
 	started, latest := regexp.MustCompile(`\d{8}-\d{6}-\w+$`), ""
 	for _, folder := range folders {
 		if files, _ := filepath.Glob(folder + "/*"); files != nil {
-			if archives++; started.FindString(folder) > latest {
+			archives++
+			if started.FindString(folder) > latest {
 				newest, latest = files, started.FindString(folder)
 			}
 		}

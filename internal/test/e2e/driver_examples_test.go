@@ -43,7 +43,8 @@ func TestDriverExamples(t *testing.T) {
 	const processes = "pgrep -x 'java|server|qemu-system-x86'"
 	var before string
 	waittest.Eventually(e.t, "the old versions have stopped", generous, func() error {
-		if before = node.host.sh(t, processes); len(strings.Fields(before)) != len(jobs) {
+		before = node.host.sh(t, processes)
+		if len(strings.Fields(before)) != len(jobs) {
 			return errors.New(before)
 		}
 		return nil

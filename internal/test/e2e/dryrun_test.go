@@ -41,7 +41,8 @@ func TestSimulation(t *testing.T) {
 	if code != 1 || !strings.HasPrefix(out, "Not everything would fit: 6 instances not placed") {
 		t.Errorf("sim without any node exited with %d:\n%s", code, out)
 	}
-	if code, out = f.cube("sim", "scale", "web=9", "run", file); code != 0 ||
+	code, out = f.cube("sim", "scale", "web=9", "run", file)
+	if code != 0 ||
 		!strings.HasPrefix(out, "Everything would fit") {
 		t.Errorf("sim with a count and a file exited with %d:\n%s", code, out)
 	}
@@ -102,7 +103,8 @@ func TestClusterStatus(t *testing.T) {
 				return fmt.Errorf("%+v, %v", s, err)
 			}
 			var code int
-			if code, text = f.cube("cluster", "status"); code != 0 {
+			code, text = f.cube("cluster", "status")
+			if code != 0 {
 				return fmt.Errorf("cluster status exited with %d:\n%s", code, text)
 			}
 			return nil

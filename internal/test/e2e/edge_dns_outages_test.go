@@ -105,7 +105,8 @@ func TestEdgeDNSAfterPowerCuts(t *testing.T) {
 		s.cutPower(victim)
 		s.awaitEdges(s.except(victim)...)
 		took := time.Since(start)
-		if t.Logf("the %s left DNS after %s", role, took); took > 30*time.Second {
+		t.Logf("the %s left DNS after %s", role, took)
+		if took > 30*time.Second {
 			t.Error("want at most 30s")
 		}
 		t.Log(s.awaitStatus("Remove " + victim.host.ip + " from the A records of manual.shop.test"))

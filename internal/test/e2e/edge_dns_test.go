@@ -59,7 +59,8 @@ func (s *dnsSite) add(number int, flags ...string) *process {
 	edge := write(s.t, "edge.hcl", fmt.Sprintf(`edge { public_addresses = ["10.77.0.%d", "fd77::%[1]d"] }`, number))
 	p := &process{name: fmt.Sprint("n", number), dir: filepath.Join(s.t.TempDir(), "data"), log: &lockedBuffer{},
 		args: append(flags, "-server", "-client", "-config", edge)}
-	if s.servers = append(s.servers, p); len(s.servers) == 1 {
+	s.servers = append(s.servers, p)
+	if len(s.servers) == 1 {
 		s.t.Cleanup(s.logFailure)
 	}
 	return p

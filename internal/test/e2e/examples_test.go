@@ -112,7 +112,8 @@ func TestExamples(t *testing.T) {
 				})
 			})
 		}
-		if running.Wait(); t.Failed() {
+		running.Wait()
+		if t.Failed() {
 			t.FailNow()
 		}
 	}

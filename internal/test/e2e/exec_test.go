@@ -85,7 +85,8 @@ func onATerminal(t *testing.T, address string) {
 		t.Helper()
 		for b := make([]byte, 1024); !strings.Contains(seen, want); {
 			n, err := screen.Read(b)
-			if seen += string(b[:n]); err != nil {
+			seen += string(b[:n])
+			if err != nil {
 				t.Fatalf("no %q on the screen (%v): %q", want, err, seen)
 			}
 		}

@@ -122,7 +122,8 @@ zone "test" { type primary; file "zone"; update-policy { grant cube zonesub TXT;
 	}
 	t.Cleanup(func() {
 		cmd.Process.Kill()
-		if cmd.Wait(); t.Failed() {
+		cmd.Wait()
+		if t.Failed() {
 			t.Log(log.String())
 		}
 	})

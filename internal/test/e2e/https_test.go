@@ -131,7 +131,8 @@ func (f *httpsFleet) served(host, not string) (serial string) {
 	waittest.Eventually(f.t, "both edges serve "+host, generous, func() error {
 		one, err1 := f.handshake(httpsEdge1, host)
 		two, err2 := f.handshake(httpsEdge2, host)
-		if serial = one; one != two || one == not {
+		serial = one
+		if one != two || one == not {
 			return fmt.Errorf("serial numbers %q and %q: %v", one, two, errors.Join(err1, err2))
 		}
 		return err1

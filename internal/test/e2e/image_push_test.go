@@ -164,7 +164,8 @@ func TestAttackExportFromRemoteEngine(t *testing.T) {
 	}
 	requests := &lockedBuffer{}
 	stranger := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if fmt.Fprintln(requests, r.Method, r.URL); r.URL.Path != "/v2/" {
+		fmt.Fprintln(requests, r.Method, r.URL)
+		if r.URL.Path != "/v2/" {
 			http.NotFound(w, r)
 		}
 	})}

@@ -203,7 +203,8 @@ func (s *tagSite) database() {
 	s.publish("web", "two")
 	s.publish("db:18", "two")
 	s.says(0, "-pull", "run", file)
-	if s.runs("web", "two"); s.runs("db", "one") != before {
+	s.runs("web", "two")
+	if s.runs("db", "one") != before {
 		s.t.Error("the database was restarted")
 	}
 	s.finds("image-tag " + tagRegistry + "db:18")

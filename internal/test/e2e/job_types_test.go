@@ -82,7 +82,8 @@ func TestOnEveryNode(t *testing.T) {
 				nodes = append(nodes, a.NodeName)
 			}
 		}
-		if slices.Sort(nodes); err == nil && !slices.Equal(nodes, []string{"n1", "n2", "n3"}) {
+		slices.Sort(nodes)
+		if err == nil && !slices.Equal(nodes, []string{"n1", "n2", "n3"}) {
 			err = fmt.Errorf("it has completed on %v", nodes)
 		}
 		return err

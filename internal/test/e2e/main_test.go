@@ -41,7 +41,8 @@ func runTests(m *testing.M) (err error) {
 	}
 	dir := os.Getenv(programsVariable)
 	if dir == "" {
-		if dir, err = os.MkdirTemp("", "cube-e2e-"); err != nil {
+		dir, err = os.MkdirTemp("", "cube-e2e-")
+		if err != nil {
 			return err
 		}
 		defer os.RemoveAll(dir)

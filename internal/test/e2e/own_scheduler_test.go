@@ -105,7 +105,8 @@ func TestJobArray(t *testing.T) {
 		args     = ["-listen", "none", "-exit-after", "1s", "-show", "index=${CUBE_ALLOC_INDEX};"]
 	}`, count, helloimage.Tag)))
 	out += f.says(0, fmt.Sprintf("%d of %[1]d complete", count), "task", "status", "array")
-	if out += f.does("task", "timeline", "array"); strings.Contains(out, "not placed") {
+	out += f.does("task", "timeline", "array")
+	if strings.Contains(out, "not placed") {
 		t.Errorf("waiting looks like a problem:\n%s", out)
 	}
 	for i := range count {
@@ -168,7 +169,8 @@ func (f frameworks) sameOffer() {
 	var last *api.Registered
 	for i, namespace := range namespaces {
 		var err error
-		if last, err = f.up().DispatchJob(f.t.Context(), namespace+":work", requests[i], api.WriteMeta{}); err != nil {
+		last, err = f.up().DispatchJob(f.t.Context(), namespace+":work", requests[i], api.WriteMeta{})
+		if err != nil {
 			f.t.Fatal(err)
 		}
 	}

@@ -143,7 +143,8 @@ func knock(from network, address string, timeout time.Duration) error {
 	}
 	defer conn.Close()
 	conn.SetDeadline(time.Now().Add(timeout))
-	if _, err = io.WriteString(conn, "GET / HTTP/1.0\r\n\r\n"); err == nil {
+	_, err = io.WriteString(conn, "GET / HTTP/1.0\r\n\r\n")
+	if err == nil {
 		_, err = conn.Read(make([]byte, 1))
 	}
 	return err

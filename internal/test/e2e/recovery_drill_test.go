@@ -121,7 +121,8 @@ func (p *reader) follow(page string) {
 func (p *reader) must(command string) {
 	p.t.Helper()
 	out, ok := strings.CutSuffix(p.run(command+" && printf succeeded"), "succeeded")
-	if p.t.Logf("$ %s\n%s", command, out); !ok {
+	p.t.Logf("$ %s\n%s", command, out)
+	if !ok {
 		p.t.Fatal("the command failed")
 	}
 }

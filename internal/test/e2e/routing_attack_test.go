@@ -181,7 +181,8 @@ func (r *routing) rapidReset(t *testing.T, to *target) {
 	resets := uint32(0)
 	for pace := time.Tick(10 * time.Millisecond); err == nil; resets++ {
 		stream := 3 + 2*resets
-		if err = request(stream); err == nil {
+		err = request(stream)
+		if err == nil {
 			err = framer.WriteRSTStream(stream, http2.ErrCodeCancel)
 		}
 		if resets%100 == 0 {

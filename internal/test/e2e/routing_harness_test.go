@@ -161,7 +161,8 @@ func (r *routing) serving(w workload) (instances []*api.Allocation) {
 	r.t.Helper()
 	seen := map[[2]string]bool{}
 	waittest.Eventually(r.t, w.name+" is serving", generous, func() error {
-		if instances = r.of(w.name); len(instances) != max(w.count, 1) {
+		instances = r.of(w.name)
+		if len(instances) != max(w.count, 1) {
 			return fmt.Errorf("instances: %s", names(instances))
 		}
 		for _, edge := range r.outside(w, "/work?") {

@@ -134,7 +134,8 @@ func (f *fleet) captured(packets *lockedBuffer, address string) (all string) {
 			conn.Write([]byte(last))
 			conn.Close()
 		}
-		if all = packets.String(); !reveals(all, last) {
+		all = packets.String()
+		if !reveals(all, last) {
 			return errors.New("not yet")
 		}
 		return nil

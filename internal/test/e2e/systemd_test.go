@@ -44,7 +44,8 @@ func (n *notifications) await(want string) {
 		if err != nil {
 			n.t.Fatalf("no message with %q in %q: %v", want, got, err)
 		}
-		if got = append(got, string(buf[:size])); strings.Contains(got[len(got)-1], want) {
+		got = append(got, string(buf[:size]))
+		if strings.Contains(got[len(got)-1], want) {
 			return
 		}
 	}

@@ -47,7 +47,8 @@ func TestTimeline(t *testing.T) {
 	go func() {
 		var s seen
 		s.err = f.up().Events(t.Context(), api.EventRequest{Follow: true, Job: "web"}, func(b api.EventBatch) error {
-			if s.batches = append(s.batches, b); len(s.batches) == 1 {
+			s.batches = append(s.batches, b)
+			if len(s.batches) == 1 {
 				close(begun)
 			}
 			if slices.ContainsFunc(b.Events, func(e *api.EventView) bool { return e.Type == "restarted" }) {

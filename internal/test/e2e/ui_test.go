@@ -172,7 +172,8 @@ func (f uiFleet) startUI(env []string, args ...string) runningUI {
 	cmd.Env = append(os.Environ(), env...)
 	cmd.Stderr = messages
 	out, err := cmd.StdoutPipe()
-	if err = errors.Join(err, cmd.Start()); err != nil {
+	err = errors.Join(err, cmd.Start())
+	if err != nil {
 		f.t.Fatal(err)
 	}
 	link, err := bufio.NewReader(out).ReadString('\n')

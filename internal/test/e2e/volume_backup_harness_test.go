@@ -134,7 +134,8 @@ func (f *backupFleet) killDuring(victim *process, matches func(*http.Request) bo
 		return true
 	})()
 	code, out := f.cube(args...)
-	if f.t.Logf("exit code %d:\n%s", code, out); !killed.Load() {
+	f.t.Logf("exit code %d:\n%s", code, out)
+	if !killed.Load() {
 		f.t.Fatalf("the command never reached the step at which to kill %s", victim.name)
 	}
 	<-done

@@ -151,7 +151,8 @@ func (f *backupFleet) damageBackup() {
 	flip := func() {
 		for _, pack := range f.stored("files", "data/*/*") {
 			data, err := os.ReadFile(pack)
-			if f.must(err); len(data) > 100<<10 { // The small packs hold directories, whose damage is easier to find.
+			f.must(err)
+			if len(data) > 100<<10 { // The small packs hold directories, whose damage is easier to find.
 				data[len(data)/2] ^= 1
 				f.must(os.WriteFile(pack, data, 0o600))
 			}

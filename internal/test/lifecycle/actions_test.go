@@ -65,7 +65,8 @@ func (w *world) drawTask(job *api.Job, name string, n int) *api.Task {
 	if w.pick("disconnect", 2) == 1 {
 		task.Disconnect.LostAfter = time.Duration(1+w.pick("lost_after", 20)) * time.Minute
 		if !job.Type.EveryNode() {
-			if task.Disconnect.Replace = w.pick("replace", 3) > 0; task.Disconnect.Replace {
+			task.Disconnect.Replace = w.pick("replace", 3) > 0
+			if task.Disconnect.Replace {
 				task.Disconnect.Reconcile = rapid.SampledFrom(api.ReconcileModes()).Draw(w.t, "reconcile")
 			}
 		}
@@ -202,7 +203,8 @@ func (w *world) breakMachine(m *machine) {
 		m.cut = !m.cut
 		w.note("%s is disconnected: %v", m.id, m.cut)
 	case 1:
-		if m.up = !m.up; m.up {
+		m.up = !m.up
+		if m.up {
 			m.incarnation++
 		}
 		w.note("the agent of %s is running: %v", m.id, m.up)

@@ -77,7 +77,8 @@ func (w *world) checkEndpoints(s *fsm.Snapshot) {
 				e.State == model.EndpointDisconnected, e.Canary))
 		}
 		slices.Sort(got)
-		if slices.Sort(want[name]); !slices.Equal(got, want[name]) {
+		slices.Sort(want[name])
+		if !slices.Equal(got, want[name]) {
 			w.fatalf("%s has the endpoints %q, want %q", name, got, want[name])
 		}
 	}

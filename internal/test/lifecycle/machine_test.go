@@ -155,7 +155,8 @@ func (w *world) poll(m *machine) {
 	for _, id := range m.ids() {
 		if row, ok := s.Row(id); !ok || row.Phase.Terminal() || row.Node != m.id {
 			i := m.instances[id]
-			if i.left = true; i.status.Phase.Terminal() {
+			i.left = true
+			if i.status.Phase.Terminal() {
 				delete(m.instances, id)
 			}
 		}

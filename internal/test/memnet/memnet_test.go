@@ -31,10 +31,12 @@ func pair(t *testing.T, n *Network) (a, b net.Conn) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	if a, err = n.Host(left).Dial(t.Context(), right+":5000"); err != nil {
+	a, err = n.Host(left).Dial(t.Context(), right+":5000")
+	if err != nil {
 		t.Fatal(err)
 	}
-	if b, err = l.Accept(); err != nil {
+	b, err = l.Accept()
+	if err != nil {
 		t.Fatal(err)
 	}
 	return a, b

@@ -251,7 +251,8 @@ func (d *deadline) set(t time.Time, h *half) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	d.at = t
-	switch left := time.Until(t); {
+	left := time.Until(t)
+	switch {
 	case t.IsZero():
 		d.stop()
 	case left <= 0:

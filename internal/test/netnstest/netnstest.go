@@ -60,7 +60,8 @@ func NewPeer(t *testing.T, link, script string) *Peer {
 	t.Helper()
 	p := &Peer{}
 	err := visit(func() (err error) {
-		if err = unix.Unshare(unix.CLONE_NEWNET); err == nil {
+		err = unix.Unshare(unix.CLONE_NEWNET)
+		if err == nil {
 			p.namespace, err = os.Open("/proc/thread-self/ns/net")
 		}
 		return err

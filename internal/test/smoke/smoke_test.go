@@ -119,7 +119,8 @@ func (s *shell) startAgent(args ...string) (stop func()) {
 			return
 		}
 		cancel()
-		if cmd.Wait(); !cmd.ProcessState.Success() {
+		cmd.Wait()
+		if !cmd.ProcessState.Success() {
 			s.t.Errorf("cube agent %s: %s", strings.Join(args, " "), cmd.ProcessState)
 		}
 	}
@@ -139,7 +140,8 @@ func (s *shell) await(pattern string, args ...string) (match string) {
 	s.t.Helper()
 	waittest.Eventually(s.t, "the output matches", patience, func() error {
 		out, err := s.cube(args...)
-		if match = regexp.MustCompile(pattern).FindString(out); err != nil || match == "" {
+		match = regexp.MustCompile(pattern).FindString(out)
+		if err != nil || match == "" {
 			return fmt.Errorf("cube %s: %v, want %q in:\n%s", strings.Join(args, " "), err, pattern, out)
 		}
 		return nil

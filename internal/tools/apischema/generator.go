@@ -85,7 +85,8 @@ func sentence(s string) string {
 // Of returns the schema for a value of type t that isn't nil, as encoded by encoding/json. Ask for all responses before
 // the first request: a struct that is in both gets a second schema, whose name ends in "Input".
 func (g *Generator) Of(t reflect.Type, d Direction) Object {
-	switch kind := t.Kind(); {
+	kind := t.Kind()
+	switch {
 	case kind == reflect.Pointer:
 		return g.Of(t.Elem(), d)
 	case t == reflect.TypeFor[time.Time]():
@@ -310,7 +311,8 @@ func (g *Generator) values(f Field, d Direction) Object {
 		canBeNil = !f.Required
 		canBeEmpty = !f.Required
 	}
-	switch kind, enum := f.Type.Kind(), g.Enum(f); {
+	kind, enum := f.Type.Kind(), g.Enum(f)
+	switch {
 	case canBeNil && (kind == reflect.Pointer || kind == reflect.Slice || kind == reflect.Map):
 		return orNull(g.Of(f.Type, d))
 	case enum == nil:

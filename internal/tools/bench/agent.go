@@ -106,7 +106,8 @@ func startDev(ctx context.Context, cube string, env ...string) (*devAgent, error
 		return nil, fmt.Errorf("failed to find the binary: %w", err)
 	}
 	d := &devAgent{log: log.Name()}
-	if d.api, err = rest.NewClient("http://127.0.7.1:5555"); err != nil {
+	d.api, err = rest.NewClient("http://127.0.7.1:5555")
+	if err != nil {
 		return nil, err
 	}
 	start := time.Now()

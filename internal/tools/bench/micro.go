@@ -22,7 +22,8 @@ func measureMicro(ctx context.Context, args []string) error {
 		return err
 	}
 	var err error
-	if cfg.Only, err = regexp.Compile(*only); err != nil {
+	cfg.Only, err = regexp.Compile(*only)
+	if err != nil {
 		return fmt.Errorf("-only: %w", err)
 	}
 	return micro.Run(ctx, cfg, os.Stdout)

@@ -118,7 +118,8 @@ func (e *engine) startDirectly(ctx context.Context, started <-chan event) (time.
 	if err != nil {
 		return 0, fmt.Errorf("failed to read the container create response: %w", err)
 	}
-	if resp, err = e.do(ctx, "POST", "/containers/"+created.ID+"/start", nil); err != nil {
+	resp, err = e.do(ctx, "POST", "/containers/"+created.ID+"/start", nil)
+	if err != nil {
 		return 0, err
 	}
 	resp.Body.Close()

@@ -154,7 +154,8 @@ func (d *demo) startAgent(ctx context.Context) (stop func(), err error) {
 			stop()
 			return nil, fmt.Errorf("the agent did not become ready. It printed:\n%s", bytes.TrimSpace(text))
 		}
-		if d.address = field(string(text), "HTTP API"); d.address == "" {
+		d.address = field(string(text), "HTTP API")
+		if d.address == "" {
 			continue
 		}
 		if nodes, _ := d.command(ctx, "node", "status").Output(); bytes.Contains(nodes, []byte(" ready ")) {

@@ -36,12 +36,14 @@ func run(ctx context.Context, number, platforms, out string) error {
 	if _, err := os.Lstat(out); err == nil {
 		return fmt.Errorf("%s already exists. Move or delete it first", out)
 	}
-	if r.commit, r.date, err = currentCommit(ctx); err != nil {
+	r.commit, r.date, err = currentCommit(ctx)
+	if err != nil {
 		return err
 	}
 	// Create the work directory next to the output directory, so that the files can be moved into place with one atomic
 	// rename.
-	if out, err = filepath.Abs(out); err != nil {
+	out, err = filepath.Abs(out)
+	if err != nil {
 		return err
 	}
 	if err := os.MkdirAll(filepath.Dir(out), 0o755); err != nil {
@@ -52,7 +54,8 @@ func run(ctx context.Context, number, platforms, out string) error {
 		return err
 	}
 	defer os.RemoveAll(work)
-	if r.nfpm, err = installNFPM(ctx, work); err != nil {
+	r.nfpm, err = installNFPM(ctx, work)
+	if err != nil {
 		return err
 	}
 	files, err := r.buildTwice(ctx, work)

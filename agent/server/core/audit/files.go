@@ -64,7 +64,8 @@ func (s *Service) WriteFiles(ctx context.Context) error {
 		}
 		if errors.Is(err, errAuditBehind) {
 			impatient := s.replica.Leadership() != nil && time.Since(progressAt) > auditFetchPatience
-			if err = s.fetchAuditLines(ctx, written, tail, impatient); err == nil {
+			err = s.fetchAuditLines(ctx, written, tail, impatient)
+			if err == nil {
 				continue
 			}
 		}

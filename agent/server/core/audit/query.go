@@ -29,7 +29,8 @@ func (s *Service) AuditEntries(ctx context.Context, q api.AuditQuery) (*api.Audi
 	if q.Result != api.AuditDenied {
 		tail, incomplete := s.AwaitFiles(ctx, 0)
 		var err error
-		if page, err = s.files.layout.Search(ctx, q, tail.Head.Seq); err != nil {
+		page, err = s.files.layout.Search(ctx, q, tail.Head.Seq)
+		if err != nil {
 			return nil, fmt.Errorf("server %s: %w", s.replica.Name(), err)
 		}
 		if incomplete != nil {
@@ -132,7 +133,8 @@ func (s *Service) verifyFiles(ctx context.Context, head *api.AuditHead) (*api.Au
 	}
 	trusted[head.Seq] = head.Hash
 	newest := func() uint64 { return s.replica.Snapshot().AuditTail().Head.Seq }
-	if err = s.files.layout.Verify(ctx, tail.Head.Seq, trusted, newest); err == nil {
+	err = s.files.layout.Verify(ctx, tail.Head.Seq, trusted, newest)
+	if err == nil {
 		err = s.files.refusals.Verify(ctx)
 	}
 	var damage *auditlog.Damage

@@ -87,9 +87,11 @@ func (s *Service) RecordAccess(ctx context.Context, e api.AuditEntry) error {
 func (s *Service) recordAccess(ctx context.Context, e api.AuditEntry) error {
 	// Check the disk first, so that the log doesn't show each rejected attempt as allowed.
 	_, err := s.AwaitFiles(ctx, 0)
-	if err = cmp.Or(err, ctx.Err()); err == nil {
+	err = cmp.Or(err, ctx.Err())
+	if err == nil {
 		var head *api.AuditHead
-		if head, err = s.commitAuditOnLeader(ctx, &e); err != nil {
+		head, err = s.commitAuditOnLeader(ctx, &e)
+		if err != nil {
 			return err
 		}
 		_, err = s.AwaitFiles(ctx, head.Seq)

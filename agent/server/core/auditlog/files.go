@@ -150,7 +150,8 @@ func (w *Writer) write(file uint64, lines []string, next uint64) error {
 	if err != nil {
 		return err
 	}
-	if _, err = f.WriteString(strings.Join(lines, "\n") + "\n"); err == nil && !w.NoSync {
+	_, err = f.WriteString(strings.Join(lines, "\n") + "\n")
+	if err == nil && !w.NoSync {
 		w.reserve(f, file+w.PerFile == next)
 		err = f.Sync()
 	}

@@ -21,7 +21,8 @@ func TestRotationAndRecovery(t *testing.T) {
 	for i := range 30 {
 		var line string
 		line, head = head.Append(api.AuditEntry{Who: fmt.Sprint("u", i%2), Object: `,"Hash":"` + "\n"})
-		if lines = append(lines, line); i%3 != 2 {
+		lines = append(lines, line)
+		if i%3 != 2 {
 			continue
 		}
 		w := &Writer{Layout: l, NoSync: true} // as after a restart

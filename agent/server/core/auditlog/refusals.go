@@ -82,7 +82,8 @@ func (r *Refusals) Flush() (api.AuditHead, error) {
 		return r.head, err
 	}
 	r.lines = nil
-	if r.head, err = r.files.Head(); err != nil {
+	r.head, err = r.files.Head()
+	if err != nil {
 		return r.head, err
 	}
 	for _, e := range r.take() {
@@ -109,7 +110,8 @@ func (r *Refusals) Run(ctx context.Context, failed func(error)) {
 	for ctx.Err() == nil {
 		idleSince := time.Now()
 		signal.Wait(ctx, r.added, time.Time{})
-		if delay = backoff.Next(minDelay, maxDelay, delay); time.Since(idleSince) >= delay {
+		delay = backoff.Next(minDelay, maxDelay, delay)
+		if time.Since(idleSince) >= delay {
 			delay = minDelay
 		}
 		signal.Pause(ctx, delay)

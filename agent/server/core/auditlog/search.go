@@ -37,7 +37,8 @@ func (l Layout) Search(ctx context.Context, q api.AuditQuery, last uint64) (*api
 		damaged := uint64(len(lines)) < min(l.PerFile, last-file+1)
 		done := ctx.Err() != nil
 		for _, line := range order(lines) {
-			switch e, ok := api.ParseAuditLine(line); {
+			e, ok := api.ParseAuditLine(line)
+			switch {
 			case !ok:
 				damaged = true
 			case e.Seq >= first && e.Seq <= last && q.Matches(&e):
@@ -61,7 +62,8 @@ func (l Layout) Search(ctx context.Context, q api.AuditQuery, last uint64) (*api
 }
 
 func addEntry(page *api.AuditPage, e api.AuditEntry, limit int) (added bool) {
-	if page.More = len(page.Entries) == limit; !page.More {
+	page.More = len(page.Entries) == limit
+	if !page.More {
 		page.Entries = append(page.Entries, e)
 	}
 	return !page.More

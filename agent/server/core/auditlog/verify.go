@@ -48,7 +48,8 @@ func (l Layout) Verify(ctx context.Context, last uint64, trusted map[uint64]stri
 			if previous.Seq >= end {
 				return l.damage(previous.Seq+1, "was not written by Cube")
 			}
-			if previous, err = l.verifyLine(line, previous, trusted); err != nil {
+			previous, err = l.verifyLine(line, previous, trusted)
+			if err != nil {
 				return err
 			}
 		}

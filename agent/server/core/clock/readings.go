@@ -32,7 +32,8 @@ func (r *readings) decided() bool { return r.enough() && near(r.bounds()) }
 // correct returns t, unless a majority says that it is earlier or later than that. It prefers this machine's clock if
 // that is close, because reading it involves no network delay. There must be enough readings.
 func (r *readings) correct(t time.Time) time.Time {
-	switch earliest, latest := r.bounds(); {
+	earliest, latest := r.bounds()
+	switch {
 	case t.Before(earliest):
 		t = earliest
 	case t.After(latest):

@@ -195,7 +195,8 @@ func (s *Service) keepTime(ctx context.Context) {
 		}
 		current := s.replica.Time().Add(-time.Since(r.at))
 		correct := r.correct(current)
-		switch by := correct.Sub(current); {
+		by := correct.Sub(current)
+		switch {
 		case by.Abs() <= minJump:
 			jump = 0
 			if correct.Equal(r.own) {

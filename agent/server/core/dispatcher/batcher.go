@@ -143,7 +143,8 @@ func (b *batcher[In, Out]) run(ctx context.Context, process func(context.Context
 		}
 		out, err := process(ctx, in)
 		for i, r := range batch {
-			if r.err = err; err == nil {
+			r.err = err
+			if err == nil {
 				r.out = out[i]
 			}
 			close(r.done)

@@ -53,7 +53,8 @@ func (c *specCache) get(snapshot *fsm.Snapshot, name string, version uint64) (rp
 		return rpc.JobSpec{}, err
 	}
 	c.dropDeleted(snapshot)
-	if c.bytes += len(body); c.bytes > maxSpecCacheBytes {
+	c.bytes += len(body)
+	if c.bytes > maxSpecCacheBytes {
 		clear(c.specs)
 		c.bytes = len(body)
 		c.kept = 0

@@ -176,7 +176,8 @@ func (l *peerList) since(version string) *rpc.PeersUpdate {
 	u := &rpc.PeersUpdate{Index: l.index, Version: l.version}
 	size := 0
 	for i, step := range slices.Backward(l.history) {
-		if size += len(step.encoded); size > len(l.encoded) {
+		size += len(step.encoded)
+		if size > len(l.encoded) {
 			break
 		}
 		if step.from == version {

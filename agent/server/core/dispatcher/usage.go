@@ -120,7 +120,8 @@ func (q *usageRequest) send(ctx context.Context,
 	slots := make(chan struct{}, MaxConcurrentCalls)
 	for _, n := range q.nodes {
 		var err error
-		if n.name, n.worker, err = find(n.id); err != nil {
+		n.name, n.worker, err = find(n.id)
+		if err != nil {
 			n.worker = nil
 			n.reason = err.Error()
 		}

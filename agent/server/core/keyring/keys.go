@@ -50,10 +50,12 @@ func OpenKeys(snapshot *fsm.Snapshot, clusterKey *seal.Key) (_ *Keys, err error)
 	if k.Trust == nil {
 		return nil, seal.ErrWrongKey
 	}
-	if k.Root, err = identity.OpenRoot(k.Trust, clusterKey); err != nil {
+	k.Root, err = identity.OpenRoot(k.Trust, clusterKey)
+	if err != nil {
 		return nil, err
 	}
-	if k.Gossip, err = OpenGossipKeys(k.Trust.Gossip, clusterKey); err != nil {
+	k.Gossip, err = OpenGossipKeys(k.Trust.Gossip, clusterKey)
+	if err != nil {
 		return nil, err
 	}
 	return k, nil
@@ -103,7 +105,8 @@ func (s *Service) NewTrust(ctx context.Context) (*fsm.TrustState, error) {
 	for _, server := range s.replica.Servers() {
 		id, peer := string(server.ID), s.credentials.Self()
 		if id != s.replica.ID() {
-			if peer, err = s.peers.Greet(ctx, id, string(server.Address)); err != nil {
+			peer, err = s.peers.Greet(ctx, id, string(server.Address))
+			if err != nil {
 				return nil, fmt.Errorf("waiting for all initial servers to be reachable: %w", err)
 			}
 		}

@@ -127,8 +127,9 @@ func TestVoters(t *testing.T) {
 				if !recheckAt.Equal(now.Add(StabilizationTime)) {
 					t.Errorf("next check is at %s", recheckAt)
 				}
-				if change, _ = v.Next(recheckAt.Add(-time.Millisecond), "c1", test.config, seen(test.servers...),
-					failing); change != nil {
+				change, _ = v.Next(recheckAt.Add(-time.Millisecond), "c1", test.config, seen(test.servers...),
+					failing)
+				if change != nil {
 					t.Errorf("change is too early: %+v", change)
 				}
 				change, _ = v.Next(recheckAt, "c1", test.config, seen(test.servers...), failing)
@@ -188,7 +189,8 @@ func TestRoster(t *testing.T) {
 		if got := r.Node("n"); got != api.MemberFailed {
 			t.Errorf("the node in a failed server's agent is %q, want failed", got)
 		}
-		if synctest.Wait(); !slices.Equal(onFailed, []string{"n"}) {
+		synctest.Wait()
+		if !slices.Equal(onFailed, []string{"n"}) {
 			t.Errorf("probed nodes %v, want n", onFailed)
 		}
 		for _, m := range []api.Member{ // the agent has changed from server to client

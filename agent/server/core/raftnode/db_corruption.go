@@ -54,7 +54,8 @@ func checkBolt(path string, have int64) (size int64, err error) {
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
 	err = db.View(func(tx *bbolt.Tx) error {
-		if size = tx.Size(); size > have {
+		size = tx.Size()
+		if size > have {
 			return nil
 		}
 		return tx.ForEach(func(name []byte, b *bbolt.Bucket) error {

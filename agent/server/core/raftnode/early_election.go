@@ -92,7 +92,8 @@ func (n *Node) takeOver(ctx context.Context) (term uint64) {
 func (n *Node) watchLeaderSilence(ctx context.Context) error {
 	timeout := n.config.HeartbeatTimeout
 	for wait := time.Duration(0); signal.Pause(ctx, wait); {
-		if wait = timeout - time.Since(n.LastContact()); wait > 0 {
+		wait = timeout - time.Since(n.LastContact())
+		if wait > 0 {
 			continue
 		}
 		wait = timeout / 5

@@ -64,7 +64,8 @@ func Open(c Config) (*Node, error) {
 		closed: make(chan struct{})}
 	n.failed, n.setFailed = context.WithCancelCause(context.Background())
 	var err error
-	if n.store, err = openStore(c.Dir, c.ID, c.NoSync, quiet(c.Logger)); err != nil {
+	n.store, err = openStore(c.Dir, c.ID, c.NoSync, quiet(c.Logger))
+	if err != nil {
 		return nil, err
 	}
 	n.HadState = n.store.hadState
@@ -76,7 +77,8 @@ func Open(c Config) (*Node, error) {
 	watched := &watchedStore{BoltStore: n.store.bolt, limit: writeTimeout, stalls: &n.stalls, fail: n.fail,
 		appendLogs: n.store.appendLogs, disk: n.disk, isOnlyVoter: n.isOnlyVoter, beforeWrite: c.BeforeWrite}
 	n.stable = watched
-	if n.logs, err = newLogCache(watched); err != nil {
+	n.logs, err = newLogCache(watched)
+	if err != nil {
 		return nil, errors.Join(fmt.Errorf("failed to create log cache: %w", err), n.store.close())
 	}
 	n.adapter = newAdapter(c.Machine, n.fail, c.AfterApply)
@@ -86,7 +88,8 @@ func Open(c Config) (*Node, error) {
 	n.transport.stalls = &n.stalls
 	n.adapter.applied = n.transport.commits.applied
 	n.config = raftConfig(c, n.lead)
-	if n.Raft, err = n.start(); err != nil {
+	n.Raft, err = n.start()
+	if err != nil {
 		return nil, errors.Join(fmt.Errorf("failed to start Raft in %s: %w", c.Dir, err), n.transport.Close(),
 			n.store.close())
 	}

@@ -73,15 +73,18 @@ func (s *store) open(id string, noSync bool, logger hclog.Logger) error {
 	if err := checkRaftFile(path, m); err != nil {
 		return err
 	}
-	if s.bolt, err = openBolt(path, noSync); err != nil {
+	s.bolt, err = openBolt(path, noSync)
+	if err != nil {
 		return err
 	}
-	if s.snaps, err = raft.NewFileSnapshotStoreWithLogger(s.dir, retainSnapshots, logger); err != nil {
+	s.snaps, err = raft.NewFileSnapshotStoreWithLogger(s.dir, retainSnapshots, logger)
+	if err != nil {
 		return fmt.Errorf("failed to open snapshot store in %s: %w", s.dir, err)
 	}
 	s.snaps = recordingSnapshots{s.snaps, s.recordStateVersions}
 	s.removeUnfinishedSnapshots(logger)
-	if s.hadState, err = raft.HasExistingState(s.bolt, s.bolt, s.snaps); err != nil {
+	s.hadState, err = raft.HasExistingState(s.bolt, s.bolt, s.snaps)
+	if err != nil {
 		return corruptionError(path, err)
 	}
 	return s.verifyOwner(id, m)

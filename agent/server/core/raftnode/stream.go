@@ -56,7 +56,8 @@ func (c *streamConn) SetDeadline(t time.Time) error {
 func (c *streamConn) Write(p []byte) (written int, _ error) {
 	for step := range slices.Chunk(p, writeStep) {
 		n, err := c.Conn.Write(step)
-		if written += n; err != nil {
+		written += n
+		if err != nil {
 			return written, err
 		}
 		if next := time.Now().Add(transportTimeout); !c.deadline.IsZero() && next.After(c.deadline) {

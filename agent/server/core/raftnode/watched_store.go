@@ -83,7 +83,8 @@ func (w *watchedStore) watch(what string) (stop func()) {
 	t = time.AfterFunc(w.limit/watchdogChecks, func() {
 		mu.Lock()
 		defer mu.Unlock()
-		switch checks++; {
+		checks++
+		switch {
 		case over:
 			return
 		case checks == watchdogChecks && w.isOnlyVoter():

@@ -71,7 +71,8 @@ func TestFullDiskIsLoggedOnce(t *testing.T) {
 	}
 	for _, c := range []struct{ free, total uint64 }{{minFree, 1 << 30}, {1 << 20, 2 << 20}} {
 		r.recordWrite(syscall.ENOSPC)
-		if free, total = c.free, c.total; r.full() {
+		free, total = c.free, c.total
+		if r.full() {
 			t.Errorf("the disk is reported as full with %d of %d free bytes", c.free, c.total)
 		}
 	}

@@ -40,7 +40,8 @@ func (g *groupCommit) add(data []byte) func() raft.ApplyFuture {
 	defer g.mu.Unlock()
 	e := &heldEntry{data: data, sent: make(chan struct{})}
 	g.held = append(g.held, e)
-	if g.bytes += len(data); g.bytes >= maxGroupBytes {
+	g.bytes += len(data)
+	if g.bytes >= maxGroupBytes {
 		g.send()
 	} else if len(g.held) == 1 {
 		g.timer = time.AfterFunc(wait, func() { g.flush(0) })

@@ -38,7 +38,8 @@ func TestGroupCommit(t *testing.T) {
 		sent("with a large entry", 4, maxGroupBytes)
 		start := time.Now()
 		g.add(make([]byte, 5))()
-		if sent("without another flush", 5); time.Since(start) != time.Second {
+		sent("without another flush", 5)
+		if time.Since(start) != time.Second {
 			t.Errorf("the entry waited for %s", time.Since(start))
 		}
 	})
@@ -52,7 +53,8 @@ func TestGroupSharesOneTimeout(t *testing.T) {
 		for range 20 {
 			g.add(nil)
 		}
-		if g.flush(0); time.Since(start) > enqueueTimeout+time.Second {
+		g.flush(0)
+		if time.Since(start) > enqueueTimeout+time.Second {
 			t.Errorf("the group blocked writes for %s", time.Since(start))
 		}
 	})

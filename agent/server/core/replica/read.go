@@ -41,13 +41,15 @@ func (r *Replica) read(ctx context.Context, q api.Query, keys keysFunc,
 	var t *Leadership
 	lost := (<-chan struct{})(nil)
 	if !q.Stale {
-		if t, err = r.CurrentLeadership(); err != nil {
+		t, err = r.CurrentLeadership()
+		if err != nil {
 			return meta, err
 		}
 		lost = t.ctx.Done()
 	}
 	meta.Stale = q.Stale
-	if meta.Index, err = r.awaitChange(ctx, q, lost, keys); err != nil {
+	meta.Index, err = r.awaitChange(ctx, q, lost, keys)
+	if err != nil {
 		return meta, err
 	}
 	if q.Awake != nil {
@@ -56,7 +58,8 @@ func (r *Replica) read(ctx context.Context, q api.Query, keys keysFunc,
 	r.readCount.Add(1)
 	// The result may be newer than meta.Index. This is harmless: the caller's next blocking query will return
 	// immediately, so it can't miss a change.
-	if err = get(r.machine.Snapshot()); err != nil {
+	err = get(r.machine.Snapshot())
+	if err != nil {
 		return meta, err
 	}
 	if !q.Stale {

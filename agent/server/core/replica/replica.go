@@ -62,7 +62,8 @@ func (r *Replica) Open(c raftnode.Config) (err error) {
 	c.ID = r.self.ID
 	c.Machine = r.machine
 	c.Logger = r.logger
-	if r.node, err = raftnode.Open(c); err != nil {
+	r.node, err = raftnode.Open(c)
+	if err != nil {
 		return err
 	}
 	r.proposer = &proposer{raft: r.node, now: r.Now, fsmVersion: r.machine.FSMVersion,

@@ -61,7 +61,8 @@ func (r *Registry) Add(node string, incarnation uint64, link Link) (remove func(
 	e := &entry{link: link}
 	r.mu.Lock()
 	previous := r.links[key]
-	if r.links[key] = e; previous == nil {
+	r.links[key] = e
+	if previous == nil {
 		r.incarnations[node] = append(r.incarnations[node], key)
 	}
 	r.sessions[key] = true

@@ -22,7 +22,8 @@ func (d *Directory) fairShare(now time.Time) (share float64, offloadLeader bool)
 		if now.Sub(s.lastReport) >= ServerTimeout {
 			continue
 		}
-		if live++; id != d.leader {
+		live++
+		if id != d.leader {
 			others++
 		}
 	}

@@ -59,7 +59,8 @@ func AllocationPage(snapshot *fsm.Snapshot, rows iter.Seq[model.AllocationRow], 
 			return nil, api.Errorf(api.CodeInvalid,
 				"the result exceeds %d instances: use ?limit= and ?offset= to paginate", api.MaxPageSize)
 		}
-		if page = append(page, row); len(page) == q.Limit {
+		page = append(page, row)
+		if len(page) == q.Limit {
 			break
 		}
 	}

@@ -15,7 +15,8 @@ func OutageProblems(p *api.Permissions, s *fsm.Snapshot, bindings []api.VolumeBi
 		if seen[b.VolumeID] || b.Borrowed || !p.Sees(b.Job) || !isNeeded(s, &b) {
 			continue
 		}
-		switch n := s.Node(b.NodeID); {
+		n := s.Node(b.NodeID)
+		switch {
 		case n == nil || n.Status == api.NodeDown:
 			d := s.VolumeData(b.NodeID, b.Volume)
 			d.Job, d.Instance = b.Job, b.Instance()

@@ -87,7 +87,8 @@ func (s *Store) beginWrite(k Key, at api.BlobUpload, check spaceCheck) (b *blob,
 		b = nil
 	}
 	if b == nil && at.Offset == 0 {
-		if b, err = s.create(k, at.Size, check); err != nil {
+		b, err = s.create(k, at.Size, check)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -126,7 +126,8 @@ func (s *Store) Lease(set rpc.BlobSet) ([]api.BlobUpload, error) {
 	var present []*blob
 	needed := int64(0)
 	for _, want := range set.Blobs {
-		switch b := s.blobs[Key{set.Namespace, want.Digest}]; {
+		b := s.blobs[Key{set.Namespace, want.Digest}]
+		switch {
 		case b == nil || b.size != want.Size: // Append resolves a mismatch.
 			needed += charge(want.Size)
 			missing = append(missing, api.BlobUpload{Blob: want})

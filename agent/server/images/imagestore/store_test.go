@@ -200,7 +200,8 @@ func TestSweepNeverBreaksAnImage(t *testing.T) {
 			var images, pushes []push
 			var step func(kinds int)
 			step = func(kinds int) {
-				switch kind := random.IntN(kinds); {
+				kind := random.IntN(kinds)
+				switch {
 				case kind == 0:
 					set := setOf(r.put(fmt.Sprint("base", random.IntN(2))), r.put(fmt.Sprint("app", random.IntN(4))))
 					if missing, err := r.Lease(set); len(missing) > 0 || err != nil {

@@ -121,7 +121,8 @@ func (s *Service) Admit(_ context.Context, a *model.Applicant) (*model.JoinAnswe
 	case a.Invitation != "":
 		err = s.acceptInvited(a)
 	case a.Ticket != nil:
-		if receipt = s.receiptFor(a); receipt == nil {
+		receipt = s.receiptFor(a)
+		if receipt == nil {
 			return &model.JoinAnswer{}, s.waiting.Get(l).add(a, time.Now())
 		}
 		s.waiting.Get(l).remove(a) // An earlier request may have overlapped with the acceptance.

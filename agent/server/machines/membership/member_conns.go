@@ -54,7 +54,8 @@ func (m *memberConns) add(c *memberConn) (remove func()) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		delete(m.all, c)
-		if m.byID[c.Peer.ID]--; m.byID[c.Peer.ID] == 0 {
+		m.byID[c.Peer.ID]--
+		if m.byID[c.Peer.ID] == 0 {
 			delete(m.byID, c.Peer.ID)
 		}
 	}

@@ -84,7 +84,8 @@ func (s *Service) removeNode(r api.ServerRemoval, w api.WriteMeta) error {
 	key := snapshot.MemberKey(r.Node)
 	var body fsm.Body
 	var name string
-	switch n := snapshot.Node(r.Node); {
+	n := snapshot.Node(r.Node)
+	switch {
 	case n != nil:
 		body, name = &fsm.RemoveNode{Node: n.ID, Force: r.Force}, n.Name
 	case key == nil || key.Role != api.RoleClient:
@@ -95,7 +96,8 @@ func (s *Service) removeNode(r api.ServerRemoval, w api.WriteMeta) error {
 		body, name = &fsm.RevokeMember{ID: key.ID}, key.Name
 	}
 	w.RequestID = "" // Otherwise, the server's removal would be taken for a duplicate.
-	if w = auditlog.About(w, name, auditlog.Fields("id", r.Node)); w.Audit != nil {
+	w = auditlog.About(w, name, auditlog.Fields("id", r.Node))
+	if w.Audit != nil {
 		w.Audit.Action = "node.remove"
 	}
 	_, err := s.replica.Apply(body, replica.UserOrigin(w))
@@ -130,7 +132,8 @@ func (s *Service) WatchRemoval(ctx context.Context) error {
 		if !signal.Pause(ctx, leaveTimeout) {
 			return nil
 		}
-		if _, _, known = s.replica.LeaderInfo(); !known && s.revokedByPeers(ctx) {
+		_, _, known = s.replica.LeaderInfo()
+		if !known && s.revokedByPeers(ctx) {
 			s.logger.Info("this server was removed from the cluster, shutting down")
 			s.leaveOnce.Do(func() { close(s.leaving) })
 			return nil

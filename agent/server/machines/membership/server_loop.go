@@ -97,7 +97,8 @@ func (m *serverLoop) pass(now time.Time) (loop.Wakeup, error) {
 	servers, retry := m.verifiedServers()
 	change, again := m.voters.Next(now, m.ClusterID, m.Node.Servers(), servers, m.unresponsive.get())
 	wake.At = api.Earliest(again, retry)
-	if change = cmp.Or(m.unfinishedRemoval(), change); change == nil {
+	change = cmp.Or(m.unfinishedRemoval(), change)
+	if change == nil {
 		return wake, nil
 	}
 	err := m.apply(*change)
@@ -141,7 +142,8 @@ func (m *serverLoop) verifiedServers() (servers []members.MemberState, retry tim
 		case key == nil || key.Role != api.RoleServer || key.Leaving || key.Revoked || !m.Compatible(s):
 			continue
 		default:
-			if s.RPCAddr = m.verifiedAddress(s); s.RPCAddr == "" {
+			s.RPCAddr = m.verifiedAddress(s)
+			if s.RPCAddr == "" {
 				retry = time.Now().Add(configurationRetry)
 				continue
 			}
@@ -165,7 +167,8 @@ func (m *serverLoop) verifiedAddress(s members.MemberState) string {
 	}
 	candidates := s.RPCAddrs()
 	if slices.Contains(candidates, current) {
-		if s.RPCAddr = candidates[0]; isPublic(current) || !isPublic(s.RPCAddr) ||
+		s.RPCAddr = candidates[0]
+		if isPublic(current) || !isPublic(s.RPCAddr) ||
 			time.Now().Before(m.externalRetry[s.ID]) {
 			return current
 		}

@@ -58,7 +58,8 @@ func drainProgress(s *fsm.Snapshot, job *api.Job, row *model.AllocationRow) api.
 	n := s.Node(row.Node)
 	version := s.JobVersion(row.Job, row.Version)
 	onHost := s.HostBindings(version, version.Task(row.Task), row.Slot)
-	switch volumes := localVolumes(s, row); {
+	volumes := localVolumes(s, row)
+	switch {
 	case row.Desired == api.DesiredStop:
 		i.Waits = i.Name + " is stopping"
 	case placed:

@@ -134,7 +134,8 @@ func (s *Service) RemoveNode(_ context.Context, id string, r api.NodeRemoval, w 
 		// The node may have changed its name, or may have been offline for so long that only its member key remains in
 		// the state.
 		if m, keyErr := s.membership.FindMemberKey(api.RoleClient, id); keyErr == nil {
-			if n, err = snapshot.Node(m.ID), nil; n == nil {
+			n, err = snapshot.Node(m.ID), nil
+			if n == nil {
 				gone := api.Node{ID: m.ID, Name: m.Name, Status: api.NodeDown}
 				return &api.NodeView{Node: gone}, s.membership.RevokeMember(m.ID, w)
 			}
@@ -163,7 +164,8 @@ func (s *Service) writeNode(id string, w api.WriteMeta, body func(node string) f
 		return nil, err
 	}
 	snapshot := s.replica.Snapshot()
-	if n = snapshot.Node(n.ID); n == nil {
+	n = snapshot.Node(n.ID)
+	if n == nil {
 		return nil, api.Errorf(api.CodeNotFound, "node %s no longer exists", id)
 	}
 	return s.nodeView(snapshot, n), nil

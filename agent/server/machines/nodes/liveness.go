@@ -70,7 +70,8 @@ func (l *Liveness) pass(now time.Time) (loop.Wakeup, error) {
 		return wake, nil
 	}
 	var lost []string
-	if lost, wake.At = l.engines.advance(l.Machine.Snapshot().Nodes(), now); len(lost) > 0 {
+	lost, wake.At = l.engines.advance(l.Machine.Snapshot().Nodes(), now)
+	if len(lost) > 0 {
 		l.Logger.Warn("container engines are still down: replacing the instances that don't answer", "count", len(lost),
 			"nodes", lost[:min(5, len(lost))])
 		if err := l.Apply(&fsm.EnginesLost{Nodes: lost}); err != nil {

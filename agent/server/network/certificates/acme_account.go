@@ -21,7 +21,8 @@ func (a *attempt) signIn(ctx context.Context) (err error) {
 	if !readable(a.clusterKey, accountLabel, stored.SealedKey) {
 		// Save the key before using it, because some CAs accept an external account binding only once.
 		stored.URL = ""
-		if stored.SealedKey, err = newSealedKey(a.clusterKey, accountLabel); err != nil {
+		stored.SealedKey, err = newSealedKey(a.clusterKey, accountLabel)
+		if err != nil {
 			return err
 		}
 		if err := a.save(fsm.UpdateACME{Account: &stored}); err != nil {
@@ -34,13 +35,15 @@ func (a *attempt) signIn(ctx context.Context) (err error) {
 		}
 	}
 	account := acme.Account{Location: stored.URL, Contact: a.loop.Authority.contact()}
-	if account.PrivateKey, err = openKey(a.clusterKey, accountLabel, stored.SealedKey); err != nil {
+	account.PrivateKey, err = openKey(a.clusterKey, accountLabel, stored.SealedKey)
+	if err != nil {
 		return err
 	}
 	email := a.loop.Authority.Email
 	switch {
 	case stored.URL == "":
-		if account, err = a.loop.Authority.register(ctx, a.client, account); err != nil {
+		account, err = a.loop.Authority.register(ctx, a.client, account)
+		if err != nil {
 			return err
 		}
 		stored.URL, stored.Email = account.Location, email

@@ -65,7 +65,8 @@ func (a *attempt) run(leadership context.Context) error {
 	a.observed.next = a.loop.transport
 	a.client = newClient(a.row.Directory, &a.observed)
 	if a.now().Before(a.row.Renewal.At) {
-		if a.updateRenewal(ctx); leadership.Err() != nil {
+		a.updateRenewal(ctx)
+		if leadership.Err() != nil {
 			return nil
 		}
 		return a.save(fsm.UpdateACME{})

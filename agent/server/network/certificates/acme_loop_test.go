@@ -33,10 +33,12 @@ func TestUnusedCertificateIsKeptThenDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := loopWithCertificate(t, seal.NewKey())
 		go l.Run(t.Context())
-		if time.Sleep(29 * day); l.Machine.Snapshot().ACMEHost("a.test").Current == nil {
+		time.Sleep(29 * day)
+		if l.Machine.Snapshot().ACMEHost("a.test").Current == nil {
 			t.Error("deleted after 29 days")
 		}
-		if time.Sleep(2 * day); l.Machine.Snapshot().ACMEHost("a.test").Current != nil {
+		time.Sleep(2 * day)
+		if l.Machine.Snapshot().ACMEHost("a.test").Current != nil {
 			t.Error("still there after 31 days")
 		}
 	})

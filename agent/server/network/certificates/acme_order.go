@@ -31,7 +31,8 @@ func (a *attempt) obtain(ctx context.Context) (*fsm.KeyPair, *acme.RenewalInfo, 
 	}
 	err := a.signIn(ctx)
 	if err == nil && !resuming {
-		if err = a.placeOrder(ctx); accountIsGone(err) {
+		err = a.placeOrder(ctx)
+		if accountIsGone(err) {
 			forgetErr := a.forgetAccount()
 			a.writeErr = cmp.Or(a.writeErr, forgetErr)
 			err = fmt.Errorf("%w: %w", errRetryable, err)
@@ -39,7 +40,8 @@ func (a *attempt) obtain(ctx context.Context) (*fsm.KeyPair, *acme.RenewalInfo, 
 	}
 	for step := 0; err == nil; step++ {
 		var order acme.Order
-		if order, err = a.advance(ctx); err == nil && order.Status == acme.StatusValid {
+		order, err = a.advance(ctx)
+		if err == nil && order.Status == acme.StatusValid {
 			a.issued = true
 			return a.download(ctx, order)
 		}

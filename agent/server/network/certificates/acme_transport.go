@@ -48,7 +48,8 @@ func (o *observer) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, errors.New("the CA requested a delay before the next attempt")
 	}
 	resp, err := o.next.RoundTrip(r)
-	if o.outage = err; err != nil {
+	o.outage = err
+	if err != nil {
 		return nil, err
 	}
 	resp.Body = http.MaxBytesReader(nil, resp.Body, maxResponse)

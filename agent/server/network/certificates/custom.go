@@ -55,7 +55,8 @@ func (read SecretReader) in(namespace, name string) ([]byte, error) {
 // Unusable returns why the named custom certificate can't be used for a host, or "" if it can. If host is "", only the
 // certificate itself is checked.
 func Unusable(snapshot *fsm.Snapshot, clusterKey *seal.Key, name, host string, now time.Time) api.Reason {
-	switch c := snapshot.CustomCertificate(name); {
+	c := snapshot.CustomCertificate(name)
+	switch {
 	case c == nil:
 		return reason.CertificateUnknown.New(name)
 	case !readable(clusterKey, customLabel+name, c.SealedKey):

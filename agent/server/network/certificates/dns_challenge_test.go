@@ -50,7 +50,8 @@ func TestRecordOfARemovedRouteIsRetriedThenReported(t *testing.T) {
 			t.Fatal(err)
 		}
 		go l.Run(t.Context())
-		if time.Sleep(day / 2); l.Machine.Snapshot().ACMEHost("b.test").Record.FailedDeletes < 2 {
+		time.Sleep(day / 2)
+		if l.Machine.Snapshot().ACMEHost("b.test").Record.FailedDeletes < 2 {
 			t.Error("the deletion is not being retried")
 		}
 		time.Sleep(2 * day)

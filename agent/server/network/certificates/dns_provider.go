@@ -47,7 +47,8 @@ func (a *Authority) Covering(h fsm.TLSHost) fsm.TLSHost {
 func (a *Authority) automaticHosts(snapshot *fsm.Snapshot) (hosts []fsm.TLSHost) {
 	seen := map[string]bool{}
 	for _, h := range snapshot.TLSHosts() {
-		if h = a.Covering(h); h.Certificate == "" && !seen[h.Host] {
+		h = a.Covering(h)
+		if h.Certificate == "" && !seen[h.Host] {
 			seen[h.Host] = true
 			hosts = append(hosts, h)
 		}

@@ -24,7 +24,8 @@ func (a *Authority) Ineligible(snapshot *fsm.Snapshot, h fsm.TLSHost) api.Reason
 
 // ineligibleName is like Ineligible, but assumes that the cluster can prove its control of the host.
 func (a *Authority) ineligibleName(host string) api.Reason {
-	switch _, notIP := netip.ParseAddr(host); {
+	_, notIP := netip.ParseAddr(host)
+	switch {
 	case notIP == nil, dnszone.InDomain(host, "localhost"):
 		return reason.HostNotPublic.New()
 	case a.Dev:

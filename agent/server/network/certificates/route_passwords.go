@@ -22,7 +22,8 @@ func routePasswords(snapshot *fsm.Snapshot, clusterKey *seal.Key) map[string]rpc
 			}
 			value, err := keyring.OpenSecret(clusterKey, name, &secret.Versions[0])
 			// Nobody can type the line break that a file ends with.
-			if value = bytes.TrimRight(value, "\r\n"); err == nil && len(value) > 0 {
+			value = bytes.TrimRight(value, "\r\n")
+			if err == nil && len(value) > 0 {
 				salt := sha256.Sum256(secret.Versions[0].Sealed) // unpredictable, but the same on all servers
 				verifiers[name] = rpc.NewPasswordVerifier(salt[:], value)
 			}

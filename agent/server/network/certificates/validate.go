@@ -64,7 +64,8 @@ func sealPair(clusterKey *seal.Key, label string, chain, key []byte, now time.Ti
 	default:
 		return nil, errors.New("the private key does not match the certificate")
 	}
-	if key, err = encodeKey(pair.PrivateKey); err != nil {
+	key, err = encodeKey(pair.PrivateKey)
+	if err != nil {
 		return nil, err
 	}
 	info := api.CertificateInfo{NotBefore: leaf.NotBefore, NotAfter: leaf.NotAfter,

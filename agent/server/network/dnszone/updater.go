@@ -51,7 +51,8 @@ func (u *updater) Records(ctx context.Context, zone, name string) (records []Rec
 		if err != nil {
 			return nil, err
 		}
-		if records = append(records, answers(reply)...); kind == dns.TypeCNAME && len(records) > 0 {
+		records = append(records, answers(reply)...)
+		if kind == dns.TypeCNAME && len(records) > 0 {
 			break // The other answers would describe its target.
 		}
 	}

@@ -97,7 +97,8 @@ func (z *Zone) Check(ctx context.Context, record Record) (without string, seen b
 
 // Lookup returns the records that lead from a host to its addresses. Unlike Resolve, it shows which name has them.
 func Lookup(ctx context.Context, resolvers []string, host string) (records []Record, err error) {
-	if resolvers, err = orSystem(resolvers); err != nil {
+	resolvers, err = orSystem(resolvers)
+	if err != nil {
 		return nil, err
 	}
 	for _, kind := range []uint16{dns.TypeA, dns.TypeAAAA} {
@@ -129,7 +130,8 @@ func query(ctx context.Context, servers []string, name string, kind uint16) (rep
 	question := new(dns.Msg).SetQuestion(name, kind)
 	err = errors.New("no DNS server is configured")
 	for _, server := range servers {
-		if reply, err = exchange(ctx, &dns.Client{}, question, server); err == nil && reply.Truncated {
+		reply, err = exchange(ctx, &dns.Client{}, question, server)
+		if err == nil && reply.Truncated {
 			reply, err = exchange(ctx, &dns.Client{Net: "tcp"}, question, server)
 		}
 		if err != nil {

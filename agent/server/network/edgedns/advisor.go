@@ -70,7 +70,8 @@ func (a *advisor) run(ctx context.Context) error {
 			answered := a.lookUp(ctx, hostsOf(snapshot))
 			stale := a.staleRecords(suspects)
 			a.problems.set(a.advise(ctx, stale, suspects))
-			if due = a.Now().Add(adviceInterval); answered && len(stale) == 0 {
+			due = a.Now().Add(adviceInterval)
+			if answered && len(stale) == 0 {
 				due = a.Now().Add(quietInterval)
 			}
 		}
@@ -126,7 +127,8 @@ func (a *advisor) lookUp(ctx context.Context, hosts []string) bool {
 	lookups.SetLimit(parallelLookups)
 	for i, host := range hosts {
 		lookups.Go(func() (err error) {
-			if answers[i], err = a.lookup(ctx, host); err != nil {
+			answers[i], err = a.lookup(ctx, host)
+			if err != nil {
 				answers[i] = a.records[host]
 			}
 			return err

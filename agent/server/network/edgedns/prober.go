@@ -147,7 +147,8 @@ func (p *prober) run(ctx context.Context) error {
 		for _, e := range all {
 			probes.Go(func() { e.err = p.probe(ctx, e.target) })
 		}
-		if probes.Wait(); ctx.Err() != nil {
+		probes.Wait()
+		if ctx.Err() != nil {
 			break
 		}
 		p.count(all)

@@ -74,7 +74,8 @@ func (p *publisher) pass(ctx context.Context) error {
 			p.Logger.Warn("failed to update DNS records", "name", p.name, "error", err)
 		}
 		p.err = err
-		if p.nextRead = p.Now().Add(readInterval); err != nil {
+		p.nextRead = p.Now().Add(readInterval)
+		if err != nil {
 			p.nextRead = p.Now().Add(retryInterval)
 		}
 	}
@@ -104,7 +105,8 @@ func (p *publisher) update(ctx context.Context) error {
 	if err := p.write(ctx, "set", p.zone.add, records); err != nil {
 		return err
 	}
-	if plan = p.plan(); len(plan.add) > 0 { // Only delete once the replacements are there.
+	plan = p.plan()
+	if len(plan.add) > 0 { // Only delete once the replacements are there.
 		return nil
 	}
 	return p.write(ctx, "deleted", p.zone.delete, p.addressRecords(plan.remove))
@@ -244,7 +246,8 @@ func knownAddresses(snapshot *fsm.Snapshot) map[netip.Addr]*api.MemberKey {
 }
 
 func (p *publisher) findProblems() (problems []api.Problem) {
-	switch obstacle := p.obstacle(); {
+	obstacle := p.obstacle()
+	switch {
 	case p.err != nil:
 		return []api.Problem{wording.DNSProviderProblem(p.name, p.err)}
 	case obstacle != nil:

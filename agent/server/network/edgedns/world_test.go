@@ -127,7 +127,8 @@ func (w *world) after(d time.Duration, want ...int) {
 	for _, r := range records {
 		got = append(got, int(r.Address().As4()[3]))
 	}
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		w.Fatalf("published %v, want %v", got, want)
 	}
 }

@@ -29,7 +29,8 @@ type providerZone struct {
 }
 
 func (z *providerZone) open(ctx context.Context) (err error) {
-	if z.client, err = z.provider.Open(); err != nil {
+	z.client, err = z.provider.Open()
+	if err != nil {
 		return err
 	}
 	// If the name doesn't exist yet, asking for it would make the resolver cache that.

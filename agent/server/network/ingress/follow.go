@@ -56,7 +56,8 @@ func (s *Service) Follow(ctx context.Context, r *rpc.FollowRequest) (*rpc.Routin
 
 // awaitEpoch is like AwaitIndex for an index from the given epoch. Indexes can't be compared across epochs.
 func (s *Service) awaitEpoch(ctx context.Context, epoch uint32, index uint64) error {
-	switch snapshot := s.replica.Snapshot(); {
+	snapshot := s.replica.Snapshot()
+	switch {
 	case snapshot.Epoch() < epoch:
 		return api.Errorf(api.CodeUnavailable, "this server has not restored the latest snapshot. Try another server")
 	case snapshot.Epoch() == epoch && snapshot.Index() < index:

@@ -64,7 +64,8 @@ func (s *Service) EdgeViews(snapshot *fsm.Snapshot) (edges []api.EdgeView) {
 		if e.Local {
 			e.Address = "127.0.0.1"
 		}
-		switch has, ok := connected[n.ID]; {
+		has, ok := connected[n.ID]
+		switch {
 		case n.Status == api.NodeDown:
 			e.Status = api.EdgeDown
 		case n.Drain != nil:
@@ -131,7 +132,8 @@ func (s *Service) explainRefusal(snapshot *fsm.Snapshot, v *api.RouteView) {
 			v.Maintenance = &m
 		}
 	}
-	switch j := snapshot.Job(v.Job); {
+	j := snapshot.Job(v.Job)
+	switch {
 	case v.Maintenance != nil:
 		v.Problem = wording.InMaintenance(v.Route.Host)
 	case v.Stopped:

@@ -169,11 +169,13 @@ func (x *Explainer) intended(e entry) (job *api.Job, task *api.Task, port *api.P
 			return p.UDP() == t.UDP && cmp.Or(p.To, p.Static) == int(t.Port)
 		})
 	case api.RefusedAddress:
-		if x.searches++; x.searches <= maxSearches {
+		x.searches++
+		if x.searches <= maxSearches {
 			return x.hostPortOwner(t)
 		}
 	case api.UnresolvedWord, api.UnresolvedName:
-		if x.searches++; x.searches <= maxSearches {
+		x.searches++
+		if x.searches <= maxSearches {
 			job, task = x.nearest(e)
 		}
 	}

@@ -119,7 +119,8 @@ func (m *matcher) consider(j *api.Job) {
 
 // compare returns the edit distance to the nearest of a task's names, if that is small enough for a typo.
 func (m *matcher) compare(j *api.Job, t *api.Task) (distance int, similar bool) {
-	if m.comparisons++; m.comparisons > maxComparisons {
+	m.comparisons++
+	if m.comparisons > maxComparisons {
 		return 0, false
 	}
 	distance = len(m.name)

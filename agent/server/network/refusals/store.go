@@ -80,7 +80,8 @@ func leastNeeded(list []entry) (index int) {
 	counts, most := map[[2]string]int{}, 0
 	for i, e := range list {
 		group := [2]string{string(api.RootNamespaceOf(e.caller.Job)), string(e.target.Kind)}
-		if counts[group]++; counts[group] >= most {
+		counts[group]++
+		if counts[group] >= most {
 			most, index = counts[group], i
 		}
 	}

@@ -40,7 +40,8 @@ func (f *follower) wake() {
 
 // lose records that one of the node's healthy endpoints is gone.
 func (f *follower) lose() {
-	if f.losing = true; f.call != nil {
+	f.losing = true
+	if f.call != nil {
 		select {
 		case f.call.hurried <- struct{}{}:
 		default:
@@ -194,12 +195,14 @@ func (c *Cache) renderInvalid(f *follower) (changed []*model.Service) {
 		v := f.invalid[done]
 		s, cost := c.render(v)
 		total += cost
-		if s.Version = versionOf(s); s.Version != v.version {
+		s.Version = versionOf(s)
+		if s.Version != v.version {
 			v.version = s.Version
 			changed = append(changed, s)
 		}
 	}
-	if f.invalid = slices.Delete(f.invalid, 0, done); len(f.invalid) > 0 {
+	f.invalid = slices.Delete(f.invalid, 0, done)
+	if len(f.invalid) > 0 {
 		f.wake()
 	} else {
 		f.losing = false

@@ -95,7 +95,8 @@ func newLowest(n int) lowest { return lowest{n: n, limit: math.MaxUint64} }
 
 func (l *lowest) add(value uint64) {
 	if value < l.limit {
-		if l.values = append(l.values, value); len(l.values) == 2*l.n {
+		l.values = append(l.values, value)
+		if len(l.values) == 2*l.n {
 			l.trim()
 		}
 	}

@@ -146,7 +146,8 @@ func (c *Cache) remove(at position) {
 // changed invalidates the views that are affected by adding (delta 1) or removing (delta -1) an endpoint.
 func (s *service) changed(e *instance, delta int) {
 	before := len(s.versions)
-	if s.versions[e.version] += delta; s.versions[e.version] == 0 {
+	s.versions[e.version] += delta
+	if s.versions[e.version] == 0 {
 		delete(s.versions, e.version)
 	}
 	portsMayDiffer := len(s.versions) != before

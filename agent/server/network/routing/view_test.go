@@ -59,7 +59,8 @@ func TestOnlySlotNamesLeadToUnreadyInstances(t *testing.T) {
 	if n := len(all.service().Endpoints); n != subsetSize {
 		t.Errorf("starting instances have reduced the subset to %d", n)
 	}
-	if s.reportPhase(api.PhaseFailed, api.HealthUnknown, ids[0]); len(slot.service().Endpoints) != 0 {
+	s.reportPhase(api.PhaseFailed, api.HealthUnknown, ids[0])
+	if len(slot.service().Endpoints) != 0 {
 		t.Errorf("the slot still has %+v", slot.latest.Endpoints)
 	}
 }
@@ -92,7 +93,8 @@ func TestPortsDuringDeployment(t *testing.T) {
 		if strings.Join(got, ", ") != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
-		if s.reportPhase(api.PhaseFailed, api.HealthUnknown, old...); len(node.service().Ports) != len(c.next) {
+		s.reportPhase(api.PhaseFailed, api.HealthUnknown, old...)
+		if len(node.service().Ports) != len(c.next) {
 			t.Errorf("%s: the ports after the deployment are %v", name, node.latest.Ports)
 		}
 	}

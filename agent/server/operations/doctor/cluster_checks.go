@@ -149,7 +149,8 @@ func checkDataLoss(f *Facts, found *findings) {
 	for _, d := range f.Data {
 		i := warning("Volume has no good backup", "If the node's disk fails, the data is lost.",
 			"Add backup {} to the volume block in the task file, or backups under x-cube in a Compose file, and run the job again.")
-		switch _, current := api.RestorePoint(d.Backups); {
+		_, current := api.RestorePoint(d.Backups)
+		switch {
 		case d.Job == "", d.Unused && api.LastGoodBackup(d.Backups) != nil:
 			continue
 		case current:

@@ -13,7 +13,8 @@ const maxBehind = 10_000
 const addServer = "To add a server, run 'cube server invite' and follow its instructions."
 
 func checkVoters(f *Facts, found *findings) {
-	switch voters := f.Status.Voters; {
+	voters := f.Status.Voters
+	switch {
 	case voters == 1:
 		found.add(warning("Only one server", "If the server fails, nothing can be changed or rescheduled.",
 			"Run three servers. "+addServer), "", "")

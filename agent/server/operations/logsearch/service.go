@@ -157,7 +157,8 @@ func (s *Service) ask(ctx context.Context, n node, q rpc.LogSearch) iter.Seq[api
 				if e.Notice == string(logmerge.NoticeGap) {
 					kind = logmerge.NoticeGap
 				}
-				if notices[kind]++; notices[kind] > maxNotices {
+				notices[kind]++
+				if notices[kind] > maxNotices {
 					continue
 				} else if notices[kind] == maxNotices {
 					e.Message = "more lines are missing; choose a shorter time range to see which"

@@ -69,7 +69,8 @@ func patience(p *api.Problem) time.Duration {
 // isDue reports whether a problem or one of its consequences has lasted long enough to be announced.
 func isDue(p *api.Problem, now time.Time) bool {
 	hasLasted := func(p api.Problem) bool { return !p.Planned && now.Sub(p.Since) >= patience(&p) }
-	switch age := now.Sub(p.Since); {
+	age := now.Sub(p.Since)
+	switch {
 	case p.Planned, p.Kind == api.KindNodeDisconnected && age < reconnectTime:
 		return false
 	case len(p.Sites) > 0 && age >= sitePatience:

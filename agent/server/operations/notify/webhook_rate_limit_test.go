@@ -23,11 +23,13 @@ func TestFullQueueIsReported(t *testing.T) {
 	}
 	const rateLimit = 60 // of the namespace
 	for range rateLimit {
-		if next = w.next(next.cursor, s, now); next.body.Event != "deployment-started" {
+		next = w.next(next.cursor, s, now)
+		if next.body.Event != "deployment-started" {
 			t.Fatalf("got %+v", next.body)
 		}
 	}
-	if next = w.next(next.cursor, s, now); next.body != nil || next.wait != rateWindow {
+	next = w.next(next.cursor, s, now)
+	if next.body != nil || next.wait != rateWindow {
 		t.Fatalf("over the limit: %+v", next)
 	}
 	summary := w.next(next.cursor, s, now.Add(rateWindow)).body

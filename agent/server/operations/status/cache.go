@@ -119,12 +119,14 @@ func isLarge(s *fsm.Snapshot) bool {
 	cost := 0
 	for n := range s.Nodes() {
 		_, live, _ := s.NodeHeld(n.ID)
-		if cost += nodeCost + live; cost > limit {
+		cost += nodeCost + live
+		if cost > limit {
 			return true
 		}
 	}
 	for range s.Jobs() {
-		if cost += jobCost; cost > limit {
+		cost += jobCost
+		if cost > limit {
 			return true
 		}
 	}

@@ -162,7 +162,8 @@ func askNodes(ctx context.Context, nodes []doctor.Machine, images imageChecks,
 			continue
 		}
 		slots <- struct{}{}
-		if m.OutOfTime = ctx.Err() != nil || time.Now().After(deadline); m.OutOfTime {
+		m.OutOfTime = ctx.Err() != nil || time.Now().After(deadline)
+		if m.OutOfTime {
 			<-slots
 			continue
 		}
@@ -225,7 +226,8 @@ func assignImageChecks(snapshot *fsm.Snapshot, reachable func(node string) bool)
 				if assigned[key] || !reachable(row.Node) {
 					continue
 				}
-				if assigned[key] = len(out.byNode[row.Node]) < api.MaxImageChecks; assigned[key] {
+				assigned[key] = len(out.byNode[row.Node]) < api.MaxImageChecks
+				if assigned[key] {
 					out.byNode[row.Node] = append(out.byNode[row.Node], model.JobImage{Image: image, Job: j.Name})
 				}
 			}

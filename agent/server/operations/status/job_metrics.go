@@ -142,7 +142,8 @@ func limitJobs(p *api.Permissions, jobs []*JobMetrics) (out []*JobMetrics, summe
 		if !p.Sees(j.Name) {
 			continue
 		}
-		if tasks += len(j.Tasks); len(out) < maxMetricJobs && tasks <= maxMetricTasks {
+		tasks += len(j.Tasks)
+		if len(out) < maxMetricJobs && tasks <= maxMetricTasks {
 			out = append(out, j)
 			continue
 		}

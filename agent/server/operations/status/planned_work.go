@@ -64,7 +64,8 @@ func isBetweenVersions(s *fsm.Snapshot, job string, since time.Time) bool {
 }
 
 func isPlannedAbsence(n *api.Node, age time.Duration, now time.Time) bool {
-	switch down := n.Status == api.NodeDown; {
+	down := n.Status == api.NodeDown
+	switch {
 	case n.Drain == nil:
 		return !down && hasJustRebooted(n, now)
 	case !n.Drain.Reboot:

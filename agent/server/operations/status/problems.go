@@ -163,7 +163,8 @@ func nodeProblems(s *fsm.Snapshot, connected func(node string) bool, now time.Ti
 		}
 	}
 	for n := range s.Nodes() {
-		switch unhealthy, hasFault := faultOf(n); {
+		unhealthy, hasFault := faultOf(n)
+		switch {
 		case n.Status == api.NodeDown:
 			p := wording.NodeDownProblem(n, down[n.Name] > 1, s.NeedsRecovery(n.ID))
 			if hasEdge && n.PublicEdge() { // The alarm goes out before Cube has looked the records up.

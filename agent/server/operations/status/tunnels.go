@@ -36,7 +36,8 @@ func tunnelProblems(live []*api.Node) (problems []api.Problem) {
 		}
 	}
 	for _, n := range live {
-		switch from := callers[n.Network.Address]; {
+		from := callers[n.Network.Address]
+		switch {
 		case n.Attributes[api.AttributeTunnelTrouble] != "":
 			problems = append(problems, wording.TunnelDownProblem(n))
 		case len(from) > 0:

@@ -207,7 +207,8 @@ func (s *Service) ExplainAccess(ctx context.Context, q api.AccessQuery) (d *api.
 		if err := api.PermissionsFrom(ctx).Require(api.CapAccess, api.AllNamespaces); err != nil {
 			return nil, err
 		}
-		if about, err = s.resolveGrantee(ctx, q.Who); err != nil {
+		about, err = s.resolveGrantee(ctx, q.Who)
+		if err != nil {
 			return nil, err
 		}
 	}

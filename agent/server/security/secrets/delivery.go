@@ -54,7 +54,8 @@ func (s *Service) AllocationSecrets(ctx context.Context, q *rpc.SecretQuery) (*r
 		if err != nil {
 			return nil, err
 		}
-		if size += len(value); size > maxTaskSecrets {
+		size += len(value)
+		if size > maxTaskSecrets {
 			return nil, api.Errorf(api.CodeTooLarge, "a task's secrets must not exceed %d MiB in total",
 				maxTaskSecrets>>20)
 		}

@@ -27,7 +27,8 @@ func readClaims(idToken string) (c claims) {
 	if d.Decode(&c) != nil {
 		return nil
 	}
-	switch email := c.text("email"); {
+	email := c.text("email")
+	switch {
 	case email == "":
 		delete(c, "email")
 	case c.has("email_verified", "true"):

@@ -188,7 +188,8 @@ func (l *Loop) complete(ctx context.Context, folder layerFolder, layers []images
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.due = started.Add(l.target.Every)
-	if l.onlyLayers = err != nil; l.onlyLayers {
+	l.onlyLayers = err != nil
+	if l.onlyLayers {
 		l.due = time.Now().Add(min(layerRetryDelay, time.Until(l.due)))
 		return err
 	}
@@ -212,7 +213,8 @@ func (l *Loop) recordPrevious(verified time.Time) {
 func (l *Loop) recordOutcome(err error, written bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	switch failing := l.status.Error != ""; {
+	failing := l.status.Error != ""
+	switch {
 	case err != nil && !failing:
 		l.logger.Error("backup failed, will retry", "error", err)
 	case err == nil && failing:

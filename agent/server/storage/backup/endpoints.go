@@ -104,7 +104,8 @@ func (s *Service) RestoreBackup(ctx context.Context, name string, o api.RestoreO
 	if err == nil {
 		missing = s.restoreLayers(download, targets, snapshot, key)
 	}
-	if err = cmp.Or(context.Cause(download), err); err != nil {
+	err = cmp.Or(context.Cause(download), err)
+	if err != nil {
 		return err
 	}
 	if err := s.snapshots.Restore(ctx, name, bytes.NewReader(snapshot), o, w); err != nil || missing == nil {

@@ -117,7 +117,8 @@ func (f layerFolder) readPart(ctx context.Context, part File) ([]byte, error) {
 // read passes a layer to use, which must check its digest. The store's error takes precedence over that of use.
 func (f layerFolder) read(ctx context.Context, l images.Layer, use func(io.Reader) error) error {
 	r := &layerReader{ctx: ctx, folder: f, parts: f.parts(l)}
-	if r.next(); r.err != nil {
+	r.next()
+	if r.err != nil {
 		return r.err
 	}
 	err := use(r)

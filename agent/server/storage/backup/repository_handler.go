@@ -375,7 +375,8 @@ func (h *Handler) write(ctx context.Context, f repositoryFile, body io.Reader) e
 	case f.kind == "config":
 		return refusal("the repository already exists")
 	default: // restic repeats an upload if it misses the response.
-		if _, err = io.Copy(io.Discard, content); err == nil && content.size != size {
+		_, err = io.Copy(io.Discard, content)
+		if err == nil && content.size != size {
 			return fmt.Errorf("%w: %s file %.10s has the wrong size", ErrDamaged, f.kind, f.id)
 		}
 		return err
@@ -421,7 +422,8 @@ type upload struct {
 func (u *upload) Read(p []byte) (int, error) {
 	n, err := u.body.Read(p)
 	u.sum.Write(p[:n])
-	switch u.size += int64(n); {
+	u.size += int64(n)
+	switch {
 	case u.size > u.maxSize:
 		return 0, refusal("the file is larger than " + api.FormatBytes(u.maxSize))
 	case err == io.EOF && u.id != "" && hex.EncodeToString(u.sum.Sum(nil)) != u.id:
@@ -433,7 +435,8 @@ func (u *upload) Read(p []byte) (int, error) {
 }
 
 func (h *Handler) delete(ctx context.Context, f repositoryFile) error {
-	switch _, err := h.store.Size(ctx, h.nameOf(f)); {
+	_, err := h.store.Size(ctx, h.nameOf(f))
+	switch {
 	case errors.Is(err, fs.ErrNotExist): // restic cleans up after an interrupted upload.
 		return nil
 	case err != nil:

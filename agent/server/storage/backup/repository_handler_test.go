@@ -60,7 +60,8 @@ func TestHandlerStoresFilesInResticsLayout(t *testing.T) {
 	}
 	for _, line := range []string{"GET /data/" + idOf(""), "GET /data/" + id + " bytes=2-9"} {
 		h = RepositoryHandler(NewDirectory(dir), "a/b", ReadOnly)
-		if request(h, line, ""); !errors.Is(h.Err(), ErrDamaged) {
+		request(h, line, "")
+		if !errors.Is(h.Err(), ErrDamaged) {
 			t.Errorf("%s: %v", line, h.Err())
 		}
 	}

@@ -98,7 +98,8 @@ func (f *keyFinder) find(ctx context.Context) (keys, error) {
 // search uses the first source that is configured, even if it fails. Another source would be another identity.
 func (f *keyFinder) search(ctx context.Context) (keys, error) {
 	v, _ := new(credentials.EnvAWS).RetrieveWithCredContext(nil) // never fails
-	switch k := keysFrom(v, "in the agent's environment"); {
+	k := keysFrom(v, "in the agent's environment")
+	switch {
 	case k.complete():
 		return k, nil
 	case k.id != "" || k.secret != "":

@@ -136,7 +136,8 @@ func TestKeySources(t *testing.T) {
 				return
 			}
 			_, err := s.List(t.Context())
-			if wantErrorWithoutSecrets(t, err, c.fails); errors.Is(err, fs.ErrNotExist) {
+			wantErrorWithoutSecrets(t, err, c.fails)
+			if errors.Is(err, fs.ErrNotExist) {
 				t.Errorf("%v looks like a missing backup", err)
 			}
 		})

@@ -83,14 +83,16 @@ func sharedProfileKeys(cc *credentials.CredContext) (keys, error) {
 		}
 	}
 	origin := fmt.Sprintf("of the AWS profile %q", name)
-	switch k := settings.keys(origin); {
+	k := settings.keys(origin)
+	switch {
 	case settings["role_arn"] != "":
 		return keys{}, fmt.Errorf("AWS profile %q has role_arn, which Cube doesn't support: use credential_process, or set access_key_id", name)
 	case k.complete():
 		return k, nil
 	case settings["credential_process"] != "" || settings["sso_role_name"] != "":
 		v, err := (&credentials.FileAWSCredentials{Filename: lastFile, Profile: name}).RetrieveWithCredContext(cc)
-		if k = keysFrom(v, origin); err != nil || !k.complete() { // The error can quote the file or the keys.
+		k = keysFrom(v, origin)
+		if err != nil || !k.complete() { // The error can quote the file or the keys.
 			return keys{}, fmt.Errorf("cannot get the keys %s in %s: run 'aws sts get-caller-identity --profile %s' as the agent's user to see why", origin, lastFile, name)
 		}
 		return k, nil

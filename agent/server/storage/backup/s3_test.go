@@ -74,7 +74,8 @@ func withKeys(address string) S3Config {
 
 func wantErrorWithoutSecrets(t *testing.T, err error, want string) {
 	t.Helper()
-	if wantError(t, err, want); strings.Contains(fmt.Sprint(err), "hunter") {
+	wantError(t, err, want)
+	if strings.Contains(fmt.Sprint(err), "hunter") {
 		t.Errorf("the error contains a secret: %v", err)
 	}
 }
@@ -173,7 +174,8 @@ func TestS3Errors(t *testing.T) {
 			})
 			s.keys.given.token = "hunter3" // as the keys of a role have
 			_, err := s.List(t.Context())
-			if wantErrorWithoutSecrets(t, err, want); requests.Load() != c.requests {
+			wantErrorWithoutSecrets(t, err, want)
+			if requests.Load() != c.requests {
 				t.Errorf("got %d requests, want %d", requests.Load(), c.requests)
 			}
 		})

@@ -61,7 +61,8 @@ func testStore(t *testing.T, store Store, dir string) {
 	check(t, os.Mkdir(filepath.Join(dir, "cube-daily"), 0o700))
 	check(t, os.WriteFile(filepath.Join(dir, "cube-daily", "cube-b"), nil, 0o600))
 	got, err := store.List(ctx)
-	if slices.Sort(got); err != nil || !slices.Equal(got, want) {
+	slices.Sort(got)
+	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("listed %d of %d files: %v", len(got), len(want), err)
 	}
 }

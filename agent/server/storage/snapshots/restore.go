@@ -162,7 +162,8 @@ type snapshotReader struct {
 
 func (in *snapshotReader) Read(p []byte) (int, error) {
 	n, err := in.from.Read(p)
-	if in.size += int64(n); in.size > MaxSize {
+	in.size += int64(n)
+	if in.size > MaxSize {
 		err = errors.New("too large")
 	} else if _, e := in.to.Write(p[:n]); e != nil {
 		err = e

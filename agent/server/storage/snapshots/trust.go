@@ -33,7 +33,8 @@ func (s *Service) trustAfterRestore(saved *fsm.Snapshot, o api.RestoreOptions) (
 	case !errors.Is(err, seal.ErrWrongKey):
 		mergeTrust(next, saved.TrustState())
 	case o.RecoveryKey != "":
-		if next, clusterKey, err = adoptTrust(saved, current, o.RecoveryKey); err != nil {
+		next, clusterKey, err = adoptTrust(saved, current, o.RecoveryKey)
+		if err != nil {
 			return nil, nil, err
 		}
 	case !o.WithoutKey:

@@ -39,7 +39,8 @@ func (s *Service) BackUpVolume(ctx context.Context, name string, of api.VolumeBa
 	for _, from := range selected {
 		for _, to := range stores {
 			m, failed := s.backUpNow(ctx, from, to, w.Consent, progress)
-			if err = cmp.Or(err, failed); m != nil {
+			err = cmp.Or(err, failed)
+			if m != nil {
 				written = append(written, m.VolumeBackup)
 			}
 		}
@@ -85,7 +86,8 @@ func (s *Service) backUpNow(ctx context.Context, from *source, to store, consent
 	progress func(api.VolumeBackupProgress)) (m *manifest, _ error) {
 	p := api.PermissionsFrom(ctx)
 	report := func(step api.VolumeBackupProgress) {
-		if step.Instance, step.To = from.instance(), to.nameFor(p); progress != nil {
+		step.Instance, step.To = from.instance(), to.nameFor(p)
+		if progress != nil {
 			progress(step)
 		}
 	}
@@ -102,7 +104,8 @@ func (s *Service) backUpNow(ctx context.Context, from *source, to store, consent
 	v, _ := s.replica.Snapshot().BackedUpVolume(from.VolumeCopy)
 	err := s.withRun(ctx, v, from.job.Namespace(), to, func(r *run) (err error) {
 		r.acceptsLoss = consent.CoversVolume(from.Volume)
-		if err = r.sync(ctx, from.job.Namespace()); err == nil {
+		err = r.sync(ctx, from.job.Namespace())
+		if err == nil {
 			err = r.checkLimit(from)
 		}
 		if err == nil {

@@ -152,7 +152,8 @@ func beforeShrinking(good []*manifest, keep int) []*manifest {
 	var newest, largest *manifest
 	for i := keep; i < len(good); i++ {
 		if m := good[i]; good[i-1].Size < m.Size-m.Size/4 {
-			if newest = cmp.Or(newest, m); largest == nil || m.Size > largest.Size {
+			newest = cmp.Or(newest, m)
+			if largest == nil || m.Size > largest.Size {
 				largest = m
 			}
 		}

@@ -73,7 +73,8 @@ func (r *run) logPosition(ctx context.Context) (logBase, error) {
 		round := f.last
 		f.mu.Unlock()
 		if !round.started.Before(asked) {
-			if last = round.err; last == nil || walarchive.IsRefusal(last) || errors.Is(last, errNotRunning) {
+			last = round.err
+			if last == nil || walarchive.IsRefusal(last) || errors.Is(last, errNotRunning) {
 				return round.base, last
 			}
 		}
@@ -95,7 +96,8 @@ func (r *run) beginBase(ctx context.Context, from *source) (system uint64, finis
 	}
 	before, err := r.logPosition(ctx)
 	return before.System, func(m *manifest) {
-		if r.logError = err; err == nil {
+		r.logError = err
+		if err == nil {
 			m.Log, r.logError = r.finishBase(ctx, m, before)
 		}
 	}
@@ -155,7 +157,8 @@ func (s *Service) countBase(v fsm.BackedUpVolume, row fsm.VolumeStore) {
 	if f := s.follower(logKeyOf(v, row.To)); f != nil {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		if f.bases++; s.replica.Time().Sub(f.lastBase) > 2*row.Every {
+		f.bases++
+		if s.replica.Time().Sub(f.lastBase) > 2*row.Every {
 			f.bases = 1
 		}
 		f.lastBase = s.replica.Time()

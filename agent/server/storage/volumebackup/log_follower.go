@@ -112,7 +112,8 @@ func (f *follower) find() (v fsm.BackedUpVolume, from *source, ok bool) {
 			for _, b := range state.VolumeBindingsOn(v.NodeID, v.Volume) {
 				found.addJob(state, state.Job(b.Job))
 			}
-			if from = found[v.VolumeKey]; from == nil || from.policy.Continuous == "" {
+			from = found[v.VolumeKey]
+			if from == nil || from.policy.Continuous == "" {
 				return v, nil, true
 			}
 			from.row = runningWriter(state, from.NodeID, v.Volume, from.task.Name)
@@ -177,13 +178,15 @@ func (f *follower) run(ctx context.Context) {
 
 func (f *follower) copyOnce(ctx context.Context) round {
 	r := round{started: f.service.replica.Time()}
-	if r.err = f.copy(ctx, &r); walarchive.EndsArchive(r.err) {
+	r.err = f.copy(ctx, &r)
+	if walarchive.EndsArchive(r.err) {
 		f.endArchive(f.archive(), r.err)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	defer f.rounds.Notify()
-	switch f.last = r; {
+	f.last = r
+	switch {
 	case errors.Is(r.err, errNotRunning), errors.Is(r.err, walarchive.ErrStarting): // It accepts no writes.
 		f.began = r.started
 	case r.err == nil && !r.behind:
@@ -212,7 +215,8 @@ func (f *follower) copy(ctx context.Context, r *round) error {
 	}
 	d := f.database
 	r.base = logBase{Layout: d.Layout, System: d.System, Complete: f.service.replica.Time().Truncate(time.Millisecond)}
-	if r.base.End, err = d.Flushed(ctx); err != nil {
+	r.base.End, err = d.Flushed(ctx)
+	if err != nil {
 		return f.lost(err)
 	}
 	pool := f.service.logPool(to.to)
@@ -230,7 +234,8 @@ func (f *follower) store(ctx context.Context, to store, prefix string, r *round)
 		data, err := f.database.Read(ctx, from, to)
 		return data, f.lost(err)
 	}
-	if b.Archive = f.archive(); f.writer != nil && strings.HasPrefix(b.Archive, prefix) {
+	b.Archive = f.archive()
+	if f.writer != nil && strings.HasPrefix(b.Archive, prefix) {
 		if !strings.HasPrefix(b.Archive, prefix+b.identity()) {
 			return public{walarchive.ErrOtherHistory}
 		}
@@ -254,7 +259,8 @@ func (f *follower) resume(ctx context.Context, to store) error {
 		f.writer.Archive = a // The store's settings may have changed.
 		return nil
 	}
-	if f.writer = nil; name == "" {
+	f.writer = nil
+	if name == "" {
 		return nil
 	}
 	x, err := to.archive(name).List(ctx)
@@ -345,7 +351,8 @@ func locator(state *fsm.Snapshot, from *source) func(string) string {
 			if api.TraitsOf(task.Driver).HostFiles && n != nil && n.Volume(r.Source) != nil {
 				mount, part = n.Volume(r.Source).Path+"/", ""
 			}
-			switch rest, inside := strings.CutPrefix(directory, mount); {
+			rest, inside := strings.CutPrefix(directory, mount)
+			switch {
 			case inside && len(mount) > longest && r.Source == from.Volume:
 				inVolume, longest = path.Join(".", part, rest), len(mount)
 			case inside && len(mount) > longest:
@@ -388,7 +395,8 @@ func (f *follower) endArchive(name string, why error) {
 		if name == "" || l.Archive != name {
 			return
 		}
-		if l.Archive = ""; !l.Gap.IsZero() && row.Bases.Archive != name {
+		l.Archive = ""
+		if !l.Gap.IsZero() && row.Bases.Archive != name {
 			return // The previous gap is still open.
 		}
 		l.Gap = cmp.Or(f.stored, f.began)
@@ -433,7 +441,8 @@ func (f *follower) turnOff(ctx context.Context, v fsm.BackedUpVolume) {
 		if row := runningWriter(state, v.NodeID, v.Volume, b.Task); row.ID != 0 {
 			attempt, cancel := context.WithTimeout(ctx, logPatience)
 			err := walarchive.DropSlots(attempt, f.service.instance(row))
-			if cancel(); err == nil {
+			cancel()
+			if err == nil {
 				_ = f.record(v, fsm.VolumeLog{System: f.log.System}) // The next follower tries again.
 				return
 			}

@@ -71,11 +71,13 @@ func measureLogs(ctx context.Context, backups []*manifest) (err error) {
 	for _, m := range where(backups, func(m *manifest) bool { return m.Log != nil }) {
 		key := [2]string{m.repository.to, m.Log.Archive}
 		if _, ok := indexes[key]; !ok {
-			if indexes[key], err = m.repository.archive(m.Log.Archive).List(ctx); err != nil {
+			indexes[key], err = m.repository.archive(m.Log.Archive).List(ctx)
+			if err != nil {
 				return err
 			}
 		}
-		if _, m.LogUntil, m.hole = indexes[key].Reach(m.Log.Start); m.LogUntil.Before(m.Log.Complete) {
+		_, m.LogUntil, m.hole = indexes[key].Reach(m.Log.Start)
+		if m.LogUntil.Before(m.Log.Complete) {
 			m.LogUntil = time.Time{}
 		} else {
 			m.LogSince = m.Log.Complete
@@ -127,7 +129,8 @@ func (f found) withAllLog(ctx context.Context, newest *manifest) (*manifest, err
 		return nil, err
 	}
 	best := f.furthest(newest)
-	switch cluster := best.repository.ancestry; {
+	cluster := best.repository.ancestry
+	switch {
 	case best.Log == nil:
 		return best, nil
 	case best.hole != nil:
@@ -226,7 +229,8 @@ func (m *manifest) openLog(ctx context.Context) (_ *replayLog, err error) {
 	if m.replay == "" {
 		return l, nil
 	}
-	if l.index, err = m.repository.archive(b.Archive).List(ctx); err != nil {
+	l.index, err = m.repository.archive(b.Archive).List(ctx)
+	if err != nil {
 		return nil, err
 	}
 	end, until, err := l.index.Reach(b.Start)

@@ -71,7 +71,8 @@ func (s *Service) RehearseVolumeBackup(ctx context.Context, name string, request
 	request.Backup = cmp.Or(request.Backup, "latest")
 	request.Timeout = cmp.Or(request.Timeout, api.DefaultRehearsalTimeout)
 	r := &rehearsal{Service: s, request: request, progress: progress}
-	if err = r.plan(ctx, stores, name); err == nil {
+	err = r.plan(ctx, stores, name)
+	if err == nil {
 		err = r.run(ctx, w)
 	}
 	if err != nil {
@@ -286,7 +287,8 @@ func (r *rehearsal) awaitPlacement(ctx context.Context, job string) (err error) 
 			r.worker, err = r.dispatcher.WorkerOf(r.row.Node)
 			return err
 		}
-		switch e := state.Open(job); {
+		e := state.Open(job)
+		switch {
 		case e == nil:
 			return api.Errorf(api.CodeConflict, "job %s was stopped", job)
 		case e.Status != api.EvalPending && len(e.Explanations) > 0:
@@ -482,7 +484,8 @@ func (r *rehearsal) say(message string) {
 	if message == "" || message == r.said {
 		return
 	}
-	if r.said = message; r.progress != nil {
+	r.said = message
+	if r.progress != nil {
 		r.progress(api.VolumeBackupProgress{Instance: r.result.Instance, Stage: api.BackupChecking, Message: message})
 	}
 }

@@ -120,7 +120,8 @@ func (s *Service) backUp(ctx context.Context, r *run, from *source,
 	state, found := s.replica.Snapshot(), sources{}
 	found.addJob(state, state.Job(from.job.Name))
 	found.addOrphan(state, r.volume)
-	if from = found[from.VolumeKey]; from == nil || from.VolumeCopy != r.volume.VolumeCopy {
+	from = found[from.VolumeKey]
+	if from == nil || from.VolumeCopy != r.volume.VolumeCopy {
 		return nil, errVolumeChanged()
 	}
 	if err := from.check(state); err != nil {
@@ -210,7 +211,8 @@ func (r *run) setLast(m *manifest) {
 	r.status.LastID = m.ID
 	r.status.Size = m.Size
 	r.status.Dump = m.Dump
-	if r.status.LastGood = m.Time; m.Time.After(r.now()) { // A wrong clock must not put off the next backup.
+	r.status.LastGood = m.Time
+	if m.Time.After(r.now()) { // A wrong clock must not put off the next backup.
 		r.status.LastGood = r.now()
 	}
 }

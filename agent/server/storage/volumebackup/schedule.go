@@ -32,7 +32,8 @@ const (
 // nextBackup returns when a backup should start. If the volume isn't ready, the attempt will probably only tell why.
 func nextBackup(s fsm.VolumeStore, ready bool) time.Time {
 	due := api.Latest(s.LastGood.Add(s.Every), s.Since)
-	switch last := !s.Stopped.IsZero() && (s.Failures == 0 || s.FailedAt.Before(s.Stopped)); {
+	last := !s.Stopped.IsZero() && (s.Failures == 0 || s.FailedAt.Before(s.Stopped))
+	switch {
 	case last && ready:
 		return s.Stopped
 	case last:

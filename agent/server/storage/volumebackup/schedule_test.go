@@ -45,7 +45,8 @@ func TestScheduleFollowsTheJob(t *testing.T) {
 				Apply: func(b fsm.Body) error { return c.Write(b, "") }}}
 		l.work = func(_ context.Context, v fsm.BackedUpVolume, from *source, to string) error {
 			s, _ := v.Store(to)
-			if s.Synced = true; !stuck.Load() && backupDue(c.Machine.Snapshot(), from, s, time.Now()) {
+			s.Synced = true
+			if !stuck.Load() && backupDue(c.Machine.Snapshot(), from, s, time.Now()) {
 				backups.Add(1)
 				s.LastGood = time.Now()
 			}

@@ -162,7 +162,8 @@ func mounts(s *fsm.Snapshot, row model.AllocationRow, volume string) bool {
 
 func (found sources) add(s *fsm.Snapshot, v source, volume string) {
 	var exists bool
-	if v.VolumeCopy, exists = s.VolumeCopy(v.NodeID, volume); !exists {
+	v.VolumeCopy, exists = s.VolumeCopy(v.NodeID, volume)
+	if !exists {
 		return
 	}
 	if n := s.Node(v.NodeID); n != nil && n.Volume(volume) != nil {
@@ -181,7 +182,8 @@ func (found sources) add(s *fsm.Snapshot, v source, volume string) {
 
 // check returns the reason why the volume can't be backed up right now.
 func (v *source) check(s *fsm.Snapshot) error {
-	switch n := s.Node(v.NodeID); {
+	n := s.Node(v.NodeID)
+	switch {
 	case n == nil:
 		return failure("the volume's node was removed")
 	case n.Status != api.NodeReady:

@@ -152,7 +152,8 @@ func (l *listing) add(ctx context.Context, r repository, files []backup.File) er
 		all.Go(func() (err error) {
 			read[i], err = r.readManifest(ctx, f)
 			// Retention may have deleted the file since it was listed.
-			if invalid[i] = errors.Is(err, errAltered); invalid[i] || errors.Is(err, fs.ErrNotExist) {
+			invalid[i] = errors.Is(err, errAltered)
+			if invalid[i] || errors.Is(err, fs.ErrNotExist) {
 				return nil
 			}
 			return err

@@ -92,7 +92,8 @@ func (r *nodeRecovery) groupOf(volume string) *volumeGroup {
 		}) {
 			continue
 		}
-		if g.restores = append(g.restores, step); step.Move != nil {
+		g.restores = append(g.restores, step)
+		if step.Move != nil {
 			g.homes = append(g.homes, step.To)
 		}
 	}

@@ -235,7 +235,8 @@ func (s *Service) DeleteVolume(ctx context.Context, name string, r api.VolumeRem
 	snapshot, node := s.replica.Snapshot(), (*api.Node)(nil)
 	if r.Node != "" {
 		var err error
-		if node, err = s.dispatcher.FindNode(snapshot, r.Node); err != nil {
+		node, err = s.dispatcher.FindNode(snapshot, r.Node)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -112,7 +112,8 @@ func (w *volumeRig) remove(name, node string, noUndo bool) (*api.VolumeView, err
 	if err != nil {
 		return nil, err
 	}
-	if v, err = w.cluster().delete(w.Context(), v, noUndo, func() error { return nil }); err == nil {
+	v, err = w.cluster().delete(w.Context(), v, noUndo, func() error { return nil })
+	if err == nil {
 		w.do(&fsm.ReleaseVolume{Node: v.NodeID, Volume: name}) // as Server.DeleteVolume does
 	}
 	return v, err

@@ -130,7 +130,8 @@ func replacedByImport(asked api.NodeVolume, at api.VolumeLocation, all []*api.Vo
 
 // nodeForImport returns the named node, the one that has the job's data, or else the one with the most memory.
 func (s *Service) nodeForImport(snapshot *fsm.Snapshot, c *fsm.RestoreVolume, name string) (*api.Node, error) {
-	if name = cmp.Or(name, c.From, homeOfJob(snapshot, c.Backup.Job)); name != "" {
+	name = cmp.Or(name, c.From, homeOfJob(snapshot, c.Backup.Job))
+	if name != "" {
 		n, err := s.dispatcher.FindNode(snapshot, name)
 		if err == nil && !s.dispatcher.Reaches(n) {
 			err = api.Errorf(api.CodeConflict, "node %s is not ready: use -node to select another node", n.Name)

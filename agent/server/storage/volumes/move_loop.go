@@ -54,7 +54,8 @@ func (v *moveLoop) Run(ctx context.Context) error {
 	return loop.Run(ctx, v.Now, func(time.Time) (loop.Wakeup, error) {
 		changed, open := v.Watch(fsm.TableVolumes), map[string]bool{}
 		for _, m := range v.Machine.Snapshot().VolumeMoves() {
-			if open[m.ID] = !m.Ended(); open[m.ID] && !started[m.ID] {
+			open[m.ID] = !m.Ended()
+			if open[m.ID] && !started[m.ID] {
 				running.Go(func() { v.drive(ctx, m.ID) })
 			}
 		}
@@ -82,7 +83,8 @@ func (v *moveLoop) drive(ctx context.Context, id string) {
 			continue
 		}
 		pause = copyInterval
-		if failures++; failures%copyAttempts == 1 {
+		failures++
+		if failures%copyAttempts == 1 {
 			v.Logger.Warn("failed to move volume", "volume", m.Volume.Name, "stage", m.Stage, "error", err)
 		}
 		temporary := api.CodeOf(err) != api.CodeConflict && api.CodeOf(err) != api.CodeNotFound
@@ -97,7 +99,8 @@ func (v *moveLoop) step(ctx context.Context, s *fsm.Snapshot, m *api.VolumeMove)
 	if m.Backup != nil {
 		displaced = s.CheckDisplaced(m)
 	}
-	switch lost := lostNode(s, m); {
+	lost := lostNode(s, m)
+	switch {
 	case m.Stage == api.MoveSwitched && m.Backup != nil:
 		return v.install(ctx, s, m)
 	case m.Stage == api.MoveSwitched:
@@ -243,7 +246,8 @@ func (v *moveLoop) copyUpload(ctx context.Context, m *api.VolumeMove, to rpc.Wor
 	defer context.AfterFunc(ctx, func() { archive.Close() })()
 	c := changeFor(m, model.VolumeMake)
 	c.Import = true
-	if err = to.ReceiveVolume(ctx, c, archive); err == nil {
+	err = to.ReceiveVolume(ctx, c, archive)
+	if err == nil {
 		return nil
 	}
 	if _, cause := v.progress(ctx, m); api.CodeOf(cause) == api.CodeConflict { // It says more than a broken stream.

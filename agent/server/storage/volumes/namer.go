@@ -174,7 +174,8 @@ func (v namer) name(r *api.VolumeRequest) (meaning, error) {
 		return meaning{source, api.VolumeBorrowed}, nil
 	}
 	own := meaning{v.job.OwnVolume(source), v.job.OwnVolumeKind()}
-	switch used := v.inUse(source); {
+	used := v.inUse(source)
+	switch {
 	case used.name != "":
 		return used, nil
 	case api.CheckName(source) != nil:
@@ -193,7 +194,8 @@ func (v namer) name(r *api.VolumeRequest) (meaning, error) {
 
 // inFull is like name for a source that is spelled as a volume's whole name.
 func (v namer) inFull(source string) meaning {
-	switch asked, _ := api.AskedVolume("", source); { // The job is valid.
+	asked, _ := api.AskedVolume("", source)
+	switch { // The job is valid.
 	case asked.Label.Owner == "" || v.onHost(source):
 		return meaning{name: source}
 	case v.job.OwnVolume(asked.Label.Source) == source:

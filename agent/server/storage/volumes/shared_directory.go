@@ -16,7 +16,8 @@ func separateShared(state *fsm.Snapshot, jobs []*api.Job) error {
 			clone.Volumes = nil
 			clone.SharedMounts = nil
 			for _, r := range t.Mounts() {
-				switch shared, err := (namer{state, j, nil}).meansShared(r.Source); {
+				shared, err := (namer{state, j, nil}).meansShared(r.Source)
+				switch {
 				case err != nil:
 					return err
 				case shared:
@@ -56,7 +57,8 @@ func (v namer) meansShared(source string) (bool, error) {
 	if !configured {
 		return false, nil
 	}
-	switch used := v.inUse(source).name; {
+	used := v.inUse(source).name
+	switch {
 	case used != "" && used != source, v.exists(v.job.OwnVolume(source)):
 		return false, nil
 	case !v.exists(source) && !v.onHost(source):

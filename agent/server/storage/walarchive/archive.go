@@ -114,7 +114,8 @@ type Index struct {
 // List returns the pieces that the store has now.
 func (a Archive) List(ctx context.Context) (x Index, err error) {
 	for range attempts { // A listing that overlaps with deletions can show a hole that never existed.
-		if x, err = a.listOnce(ctx); err != nil {
+		x, err = a.listOnce(ctx)
+		if err != nil {
 			break
 		}
 		if _, hole := x.from(x.start()); hole == nil {
@@ -133,7 +134,8 @@ func (a Archive) listOnce(ctx context.Context) (Index, error) {
 		var p piece
 		var until int64
 		_, invalid := fmt.Sscanf(path.Base(f.Name), pieceFormat, &p.start, &p.end, &until)
-		if p.until = time.UnixMilli(until).UTC(); invalid == nil && a.file(p) == f.Name && p.end-p.start <= maxPiece {
+		p.until = time.UnixMilli(until).UTC()
+		if invalid == nil && a.file(p) == f.Name && p.end-p.start <= maxPiece {
 			x.pieces = append(x.pieces, p)
 		}
 	}

@@ -98,7 +98,8 @@ func TestMergeLeavesAPieceForEachHour(t *testing.T) {
 	for i := range 50 {
 		must(0, h.grow(h.writer, i%2*100))
 	}
-	if must(0, h.index().Merge(h.ctx)); len(h.index().pieces) != 2 {
+	must(0, h.index().Merge(h.ctx))
+	if len(h.index().pieces) != 2 {
 		t.Errorf("got %v", h.index().pieces)
 	}
 }

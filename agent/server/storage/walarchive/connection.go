@@ -177,7 +177,8 @@ type greetingFilter struct {
 
 func (g *greetingFilter) Write(p []byte) (int, error) {
 	if !g.over.Load() {
-		if g.seen = append(g.seen, p...); costlyHash.Match(g.seen) {
+		g.seen = append(g.seen, p...)
+		if costlyHash.Match(g.seen) {
 			return 0, refused("the database's password takes too long to hash: set scram_iterations below 100000")
 		}
 	}
@@ -185,7 +186,8 @@ func (g *greetingFilter) Write(p []byte) (int, error) {
 }
 
 func connectError(d description, err, forward error) error {
-	switch code := codeOf(err); {
+	code := codeOf(err)
+	switch {
 	case code == "57P03":
 		return ErrStarting
 	case strings.HasPrefix(code, "28"), code == "42501":

@@ -51,7 +51,8 @@ type Config struct {
 // Connect calls Prepare on a new Database.
 func Connect(ctx context.Context, c Config) (_ *Database, err error) {
 	d := &Database{config: c}
-	if d.about, err = c.Instance.describe(ctx); err == nil {
+	d.about, err = c.Instance.describe(ctx)
+	if err == nil {
 		err = d.Prepare(ctx)
 	}
 	if err != nil {
@@ -74,7 +75,8 @@ func (d *Database) Prepare(ctx context.Context) error {
 		err = d.checkFiles(ctx, sql)
 	}
 	if err == nil && d.replication == nil {
-		if d.replication, err = d.config.Instance.connect(ctx, d.about, ""); err == nil {
+		d.replication, err = d.config.Instance.connect(ctx, d.about, "")
+		if err == nil {
 			_, err = d.Flushed(ctx)
 		}
 	}
@@ -233,7 +235,8 @@ func (d *Database) Read(ctx context.Context, from, to pgwal.LSN) ([]byte, error)
 			c.wire.Send(standbyStatus(from))
 			streaming = true
 		case *pgproto3.CopyData:
-			if data = appendLog(data, from, m.Data); !stopped && len(m.Data) > 0 && m.Data[0] == 'k' {
+			data = appendLog(data, from, m.Data)
+			if !stopped && len(m.Data) > 0 && m.Data[0] == 'k' {
 				c.wire.Send(standbyStatus(from))
 			}
 		}

@@ -76,7 +76,8 @@ func (w *Writer) Copy(ctx context.Context, read ReadFunc, flushed pgwal.LSN, at 
 		return false, ErrOtherHistory
 	}
 	p := piece{w.last.end, from + pgwal.LSN(len(data)), w.last.until}
-	if done = p.end >= flushed; done {
+	done = p.end >= flushed
+	if done {
 		p.until = at
 	}
 	if err := w.Archive.put(ctx, p, added); err != nil {

@@ -153,7 +153,8 @@ func (a *Autoscaler) earlierSamples(name taskName, t *autoscaledTask) []usageSam
 func (t *autoscaledTask) takeSample(s *fsm.Snapshot, usage map[string]api.Usage) usageSample {
 	sample := usageSample{at: t.now}
 	for _, row := range t.instances {
-		switch u := usage[s.Text().Format(row.ID)]; {
+		u := usage[s.Text().Format(row.ID)]
+		switch {
 		case !t.policy.HasResourceTarget():
 			// Requests are measured at the edges, so there is no usage data from the instance's node.
 			if row.Health == api.HealthHealthy {

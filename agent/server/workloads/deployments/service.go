@@ -140,7 +140,8 @@ func (s *Service) ChangeDeployment(ctx context.Context, id string, o api.Deploym
 		return nil, err
 	}
 	snapshot := s.replica.Snapshot()
-	if d = snapshot.Deployments().Get(d.ID); d == nil {
+	d = snapshot.Deployments().Get(d.ID)
+	if d == nil {
 		return nil, api.Errorf(api.CodeConflict, "the deployment no longer exists")
 	}
 	return View(snapshot, d), nil

@@ -135,7 +135,8 @@ func (w *trafficWatch) check(ctx context.Context) (active bool) {
 	}
 	f := w.compare(ctx, s, d)
 	s, now := w.loop.Machine.Snapshot(), w.loop.Now() // The edges may have been slow.
-	if d = s.Deployments().Get(w.id); d == nil || d.Status != api.DeploymentRunning || ctx.Err() != nil {
+	d = s.Deployments().Get(w.id)
+	if d == nil || d.Status != api.DeploymentRunning || ctx.Err() != nil {
 		return false
 	}
 	_, m := evaluateDeployment(s, d, now)

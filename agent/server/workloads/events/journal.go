@@ -140,7 +140,8 @@ func (j *journal) tailIndex(n int, match func(*model.Event) bool) uint64 {
 	}
 	for i := j.n - 1; i >= 0; i-- {
 		if match(j.at(i)) {
-			if n--; n == 0 {
+			n--
+			if n == 0 {
 				return max(j.evictedIndex, j.at(i).Index-1)
 			}
 		}
@@ -306,7 +307,8 @@ func (j *journal) removeReader(p *api.Permissions) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.readers--
-	if j.readersOf[p.Who]--; j.readersOf[p.Who] == 0 {
+	j.readersOf[p.Who]--
+	if j.readersOf[p.Who] == 0 {
 		delete(j.readersOf, p.Who)
 	}
 }

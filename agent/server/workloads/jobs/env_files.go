@@ -38,7 +38,8 @@ func (s *Service) keepEnvValues(j *api.Job) error {
 			if err != nil {
 				return err
 			}
-			if opened[f.Task], err = keyring.OpenTask(key, current, current.Task(f.Task)); err != nil {
+			opened[f.Task], err = keyring.OpenTask(key, current, current.Task(f.Task))
+			if err != nil {
 				return err
 			}
 		}

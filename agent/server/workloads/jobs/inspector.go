@@ -300,7 +300,8 @@ func (in *inspector) awaitedNode(d *api.TaskDiagnosis) *api.NodeDiagnosis {
 }
 
 func (in *inspector) nearestNode(j *api.Job, e *api.Explanation) *api.NodeDiagnosis {
-	if in.diagnoses++; in.diagnoses <= maxDiagnoses && j.Task(e.Task) != nil {
+	in.diagnoses++
+	if in.diagnoses <= maxDiagnoses && j.Task(e.Task) != nil {
 		if d := scheduler.Diagnose(in.Snapshot, j, e.Task, in.options); d.Nearest >= 0 {
 			return cmp.Or(in.awaitedNode(&d), &d.Nodes[d.Nearest])
 		}

@@ -176,7 +176,8 @@ func jobInstances(snapshot *fsm.Snapshot, job *api.Job) iter.Seq[instance] {
 			return true
 		}
 		for rows := range rowsBySlot(snapshot.JobRows(job.Name)) {
-			if rows = shownRows(job, rows); len(rows) == 0 {
+			rows = shownRows(job, rows)
+			if len(rows) == 0 {
 				continue
 			}
 			if !fill(rows[0].Task, rows[0].Slot) {

@@ -62,7 +62,8 @@ func taskOverviews(snapshot *fsm.Snapshot, job *api.Job) []api.TaskOverview {
 			tasks[e.task] = t
 		}
 		t.States[e.state]++
-		if slots++; slots <= api.MaxShownSlots {
+		slots++
+		if slots <= api.MaxShownSlots {
 			t.Slots = append(t.Slots, api.SlotState{Slot: int(e.slot), State: e.state})
 		}
 	}

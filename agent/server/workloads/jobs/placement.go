@@ -106,7 +106,8 @@ func addCandidates(p *api.PlacementReport, d *api.TaskDiagnosis, selected map[st
 		if selected != nil && !selected[nodes[i].ID] {
 			continue
 		}
-		if p.Matches++; p.Matches <= api.MaxCandidates {
+		p.Matches++
+		if p.Matches <= api.MaxCandidates {
 			p.Candidates = append(p.Candidates, wording.Candidate(&nodes[i], d.Algorithm, time.Time{}))
 		}
 	}

@@ -57,7 +57,8 @@ func launcherKeys(name string, keys ...fsm.WatchKey) func(*fsm.Snapshot) ([]fsm.
 }
 
 func checkLauncher(snapshot *fsm.Snapshot, name string) error {
-	switch j := snapshot.Job(name); {
+	j := snapshot.Job(name)
+	switch {
 	case j == nil:
 		return view.JobNotFound(snapshot, name)
 	case !j.Launches():

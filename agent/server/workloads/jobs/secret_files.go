@@ -67,7 +67,8 @@ func (s *Service) addSeedSecrets(j, current *api.Job, t *api.Task, built []api.B
 			i := slices.IndexFunc(current.Tasks, func(old *api.Task) bool {
 				return slices.ContainsFunc(old.Volumes, func(o api.VolumeRequest) bool { return o.Source == r.Source })
 			})
-			if files, err = s.openSecretFiles(current, current.Tasks[i], r.SecretPrefix(), files); err != nil {
+			files, err = s.openSecretFiles(current, current.Tasks[i], r.SecretPrefix(), files)
+			if err != nil {
 				return err
 			}
 		}

@@ -37,7 +37,8 @@ func checkSet(sub api.Submission) error {
 // setOf returns the value for api.Job.Set. Staging and production may come from one directory, but are two sets.
 // A caller can't join the sets of a namespace in which it may not run jobs.
 func setOf(ctx context.Context, sub api.Submission) string {
-	switch namespace := cmp.Or(sub.Namespace, api.DefaultNamespace); {
+	namespace := cmp.Or(sub.Namespace, api.DefaultNamespace)
+	switch {
 	case sub.Set == "":
 		return ""
 	case !api.PermissionsFrom(ctx).Allows(api.CapRun, namespace): // Each file names its own namespace.

@@ -100,7 +100,8 @@ func listJob(in *inspector, j *api.Job) listedJob {
 	l := listedJob{job: j, status: summary.Status}
 	// Most jobs are fully healthy, so check the counters first to avoid scanning their instances.
 	if summary.Status != api.JobRunning || summary.Healthy < summary.Desired || j.GetsTokens() {
-		if l.problem = problemOf(in, j); l.problem != nil {
+		l.problem = problemOf(in, j)
+		if l.problem != nil {
 			l.problem.Hint = ""
 		}
 	}

@@ -34,7 +34,8 @@ func workProblems(s *fsm.Snapshot, j *api.Job, summary *api.JobSummary, now time
 
 // workProblem sums up the workProblems for a job's own screens. It returns nil if there are none.
 func workProblem(s *fsm.Snapshot, j *api.Job, summary *api.JobSummary, now time.Time) *api.Problem {
-	switch all := workProblems(s, j, summary, now); {
+	all := workProblems(s, j, summary, now)
+	switch {
 	case len(all) == 0:
 		return nil
 	case all[0].Kind == api.KindRouteFailing:

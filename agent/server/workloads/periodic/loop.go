@@ -69,7 +69,8 @@ func DueLaunch(j *api.Job, now time.Time) (entry *fsm.LaunchJob, next time.Time,
 			from = at
 		}
 		for next = from; !next.After(now); {
-			if next, err = j.Periodic.Next(next); err != nil || next.IsZero() {
+			next, err = j.Periodic.Next(next)
+			if err != nil || next.IsZero() {
 				return nil, time.Time{}, err
 			}
 			if !next.After(now) {

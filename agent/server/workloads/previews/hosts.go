@@ -50,7 +50,8 @@ func (a *adapter) chooseHosts(jobs []*api.Job) {
 	for _, label := range slices.Sorted(maps.Keys(byLabel)) {
 		hosts := slices.Compact(slices.Sorted(slices.Values(byLabel[label])))
 		for _, host := range hosts {
-			if a.hosts[host] = a.host(spelled.Replace(label)); len(hosts) > 1 {
+			a.hosts[host] = a.host(spelled.Replace(label))
+			if len(hosts) > 1 {
 				a.hosts[host] = a.host(spelled.Replace(host))
 			}
 			a.note("%s becomes %s, also in the tasks' settings", host, a.hosts[host])

@@ -165,7 +165,8 @@ func effectOfPreview(j *api.Job) string {
 		return refused
 	}
 	a.replaceHosts([]*api.Job{j})
-	switch after, _ := json.Marshal(j.Tasks[0]); {
+	after, _ := json.Marshal(j.Tasks[0])
+	switch {
 	case string(after) == string(before):
 		return kept
 	case strings.Contains(string(after), productionHost):

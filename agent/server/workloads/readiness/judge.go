@@ -61,7 +61,8 @@ func Judge(status *api.JobStatus, f Facts) api.Readiness {
 }
 
 func (j *judge) version() (api.ReadinessState, string) {
-	switch e := j.Evaluation; {
+	e := j.Evaluation
+	switch {
 	case j.Job.Stopped:
 		return api.ReadinessFailed, fmt.Sprintf("job %q was stopped", j.Job.Name)
 	case j.deploymentFailed() || (j.deployment != nil && j.deployment.Status == api.DeploymentPaused):
@@ -90,7 +91,8 @@ func (j *judge) version() (api.ReadinessState, string) {
 // example a slow program after the deadline.
 func (j *judge) halted() (api.ReadinessState, string) {
 	d := j.deployment
-	switch state, summary := j.byInstances(); {
+	state, summary := j.byInstances()
+	switch {
 	case state == api.ReadinessReady && !j.Job.Held() && j.Summary.Status != api.JobUpdateFailed:
 		return state, summary + j.deploymentNote()
 	case d.Status == api.DeploymentPaused:

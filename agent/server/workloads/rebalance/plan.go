@@ -77,7 +77,8 @@ func utilization(fills []api.NodeOutcome, nodes []*api.Node, of func(*api.NodeOu
 			continue
 		}
 		percent, _ := of(&fills[i]).Fullest()
-		if l.Fullest = max(l.Fullest, percent); count == 0 || percent < l.Emptiest {
+		l.Fullest = max(l.Fullest, percent)
+		if count == 0 || percent < l.Emptiest {
 			l.Emptiest = percent
 		}
 		if percent > 0 {

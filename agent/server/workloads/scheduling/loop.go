@@ -51,7 +51,8 @@ func (s *Loop) pass(now time.Time) (loop.Wakeup, error) {
 	if !s.overtook {
 		first, _ = s.pacer.admit(urgentBatch(snapshot, admitted), now)
 	}
-	if s.overtook = len(first) > 0; s.overtook {
+	s.overtook = len(first) > 0
+	if s.overtook {
 		admitted = first
 	}
 	if len(admitted) > 0 {

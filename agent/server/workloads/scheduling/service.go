@@ -96,7 +96,8 @@ func OnLeader[T any](ctx context.Context, s *Service,
 	if err != nil {
 		return v, err
 	}
-	if v, err = OnServer(ctx, s, s.dispatcher.Directory(t).Loads(time.Now()), compute); err != nil {
+	v, err = OnServer(ctx, s, s.dispatcher.Directory(t).Loads(time.Now()), compute)
+	if err != nil {
 		return v, err
 	}
 	return v, s.replica.VerifyLeadership(ctx, t)

@@ -141,7 +141,8 @@ func layer(content []byte) ([]byte, error) {
 	if err == nil {
 		_, err = w.Write(content)
 	}
-	if err = errors.Join(err, w.Close()); err != nil {
+	err = errors.Join(err, w.Close())
+	if err != nil {
 		return nil, fmt.Errorf("failed to pack the image: %w", err)
 	}
 	return b.Bytes(), nil

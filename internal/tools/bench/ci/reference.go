@@ -98,7 +98,8 @@ func exchange() (err error) {
 	}
 	b := make([]byte, messageSize)
 	for range roundTrips {
-		if _, err = c.Write(b); err == nil {
+		_, err = c.Write(b)
+		if err == nil {
 			_, err = io.ReadFull(c, b)
 		}
 		if err != nil {

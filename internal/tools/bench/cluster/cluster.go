@@ -59,7 +59,8 @@ type server struct {
 func Start(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 	c := &Cluster{cfg: cfg, dir: cfg.Dir, cube: cfg.Cube}
 	if cfg.Dir == "" {
-		if c.dir, err = os.MkdirTemp("", "cube-bench-"); err != nil {
+		c.dir, err = os.MkdirTemp("", "cube-bench-")
+		if err != nil {
 			return nil, fmt.Errorf("failed to create a directory for the servers: %w", err)
 		}
 	} else if err := createDataDir(cfg.Dir); err != nil {
@@ -76,10 +77,12 @@ func Start(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 			return nil, err
 		}
 	}
-	if c.cube, err = filepath.Abs(c.cube); err != nil {
+	c.cube, err = filepath.Abs(c.cube)
+	if err != nil {
 		return nil, fmt.Errorf("failed to find the binary: %w", err)
 	}
-	if c.network, err = freeNetwork(); err != nil {
+	c.network, err = freeNetwork()
+	if err != nil {
 		return nil, err
 	}
 	if err := c.configure(); err != nil {

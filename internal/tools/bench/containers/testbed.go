@@ -40,10 +40,12 @@ type testbed struct {
 
 // start boots the machines, and gives their engines an image of the program hello.
 func (b *testbed) start(ctx context.Context, hello string, env ...string) (err error) {
-	if b.dir, err = os.MkdirTemp("", "cube-bench-"); err != nil {
+	b.dir, err = os.MkdirTemp("", "cube-bench-")
+	if err != nil {
 		return err
 	}
-	if b.router, err = machine.Boot(ctx, 254, b.dir); err != nil {
+	b.router, err = machine.Boot(ctx, 254, b.dir)
+	if err != nil {
 		return err
 	}
 	if _, _, err := b.router.Sh(ctx, routerScript); err != nil {

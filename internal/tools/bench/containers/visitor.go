@@ -39,7 +39,8 @@ func newVisitor(from *machine.Machine) *visitor {
 func (v *visitor) visit(ctx context.Context, version int) (checked, served []time.Time) {
 	for sleep(ctx, visitInterval) == nil {
 		v.requests++
-		switch got, at, err := v.readPage(); {
+		got, at, err := v.readPage()
+		switch {
 		case err != nil:
 			v.failed++
 			v.failure = cmp.Or(v.failure, err)

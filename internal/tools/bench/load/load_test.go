@@ -22,7 +22,8 @@ func TestSource(t *testing.T) {
 		t.Errorf("%+v %+v", got, task)
 	}
 	j.Class, j.Scheduler = "", ""
-	if f, err = jobspec.Parse([]byte(j.Source()), "a.hcl", nil); err != nil ||
+	f, err = jobspec.Parse([]byte(j.Source()), "a.hcl", nil)
+	if err != nil ||
 		len(f.Jobs[0].Tasks[0].Constraints) != 1 {
 		t.Errorf("%+v, %v", f, err)
 	}

@@ -118,7 +118,8 @@ func (t *Tracker) observe(jobs []*api.JobSummary, at time.Time) (done bool) {
 			p.Placed = at
 		}
 		if c.Running >= t.counts[i] {
-			if complete++; p.Running.IsZero() {
+			complete++
+			if p.Running.IsZero() {
 				p.Running = at
 			}
 		}

@@ -169,7 +169,8 @@ func parseCount(text string) (count int64, name string, err error) {
 		}
 		if _, after, ok := strings.Cut(line, "I   refs:"); ok {
 			digits := strings.ReplaceAll(strings.TrimSpace(after), ",", "")
-			if count, err = strconv.ParseInt(digits, 10, 64); err != nil {
+			count, err = strconv.ParseInt(digits, 10, 64)
+			if err != nil {
 				return 0, "", fmt.Errorf("failed to read valgrind's count: %w", err)
 			}
 		}

@@ -55,7 +55,8 @@ const (
 )
 
 func (b *testbed) start(ctx context.Context, cfg Config) (err error) {
-	if b.dir, err = os.MkdirTemp("", "cube-bench-"); err != nil {
+	b.dir, err = os.MkdirTemp("", "cube-bench-")
+	if err != nil {
 		return err
 	}
 	self, err := os.Executable()

@@ -68,7 +68,8 @@ func serve(address string) error {
 	l, err := net.Listen("tcp", address)
 	for err == nil {
 		var conn net.Conn
-		if conn, err = l.Accept(); err == nil {
+		conn, err = l.Accept()
+		if err == nil {
 			go respond(conn)
 		}
 	}

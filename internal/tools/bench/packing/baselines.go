@@ -27,13 +27,15 @@ func (a *ranked) place(_ int, t *Task) (placement, bool) {
 		if !a.cluster.fits(i, t) {
 			continue
 		}
-		switch s := a.score(i, t); {
+		s := a.score(i, t)
+		switch {
 		case best < 0 || s > bestScore:
 			best = i
 			bestScore = s
 			ties = 1
 		case s == bestScore:
-			if ties++; a.rng.IntN(ties) == 0 {
+			ties++
+			if a.rng.IntN(ties) == 0 {
 				best = i
 			}
 		}

@@ -72,7 +72,8 @@ func (r *capacity) hasGPUsFor(t *Task) bool {
 	n, share := t.GPUs, int16(t.Share)
 	for _, left := range r.gpus {
 		if left >= share {
-			if n--; n <= 0 {
+			n--
+			if n <= 0 {
 				return true
 			}
 		}

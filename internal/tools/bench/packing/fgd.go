@@ -140,7 +140,8 @@ func (f *fgd) place(_ int, t *Task) (placement, bool) {
 				best = i
 			}
 		default:
-			if ties++; f.rng.IntN(ties) == 0 {
+			ties++
+			if f.rng.IntN(ties) == 0 {
 				best = i
 			}
 		}

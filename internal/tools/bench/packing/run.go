@@ -56,7 +56,8 @@ func Run(ctx context.Context, args []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if t, err = Vary(t, o.vary, 1); err != nil {
+	t, err = Vary(t, o.vary, 1)
+	if err != nil {
 		return err
 	}
 	chosen, err := choose(o.algorithms)

@@ -72,7 +72,8 @@ func ReadTrace(dir, nodes, tasks string) (*Trace, error) {
 		files := []string{filepath.Join(dir, part.name)}
 		if part.name == "" {
 			var err error
-			if files, err = filepath.Glob(filepath.Join(dir, part.pattern)); err != nil {
+			files, err = filepath.Glob(filepath.Join(dir, part.pattern))
+			if err != nil {
 				return nil, fmt.Errorf("failed to find %s in %s: %w", part.pattern, dir, err)
 			}
 		}

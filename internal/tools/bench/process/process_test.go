@@ -61,7 +61,8 @@ func TestProcess(t *testing.T) {
 	if _, err := ReadUsage(p.PID()); err == nil {
 		t.Error("ReadUsage succeeded for an exited process")
 	}
-	if p, err = Start("/bin/sleep", []string{"1000"}, filepath.Join(dir, "2"), nil); err != nil {
+	p, err = Start("/bin/sleep", []string{"1000"}, filepath.Join(dir, "2"), nil)
+	if err != nil {
 		t.Fatal(err)
 	}
 	if err := errors.Join(p.Died(), p.Kill()); err != nil {

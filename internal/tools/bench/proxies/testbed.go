@@ -90,7 +90,8 @@ func (b *testbed) explain(err error) error {
 }
 
 func (b *testbed) start(ctx context.Context) (err error) {
-	if b.dir, err = os.MkdirTemp("", "cube-bench-"); err != nil {
+	b.dir, err = os.MkdirTemp("", "cube-bench-")
+	if err != nil {
 		return err
 	}
 	b.cleanups = append(b.cleanups, func() { _ = os.RemoveAll(b.dir) })
@@ -135,11 +136,13 @@ func (b *testbed) start(ctx context.Context) (err error) {
 func (b *testbed) startPeer(ctx context.Context, p *program, port int, binary string, args ...string) error {
 	path, err := exec.LookPath(binary)
 	if err != nil {
-		if path, err = exec.LookPath("/usr/sbin/" + binary); err != nil {
+		path, err = exec.LookPath("/usr/sbin/" + binary)
+		if err != nil {
 			return fmt.Errorf("%s is missing. Run .ci/bench-tools to install it", binary)
 		}
 	}
-	if path, err = filepath.Abs(path); err != nil {
+	path, err = filepath.Abs(path)
+	if err != nil {
 		return err
 	}
 	log := b.path(p.name + ".log")
@@ -190,7 +193,8 @@ func (b *testbed) startEdge(ctx context.Context, keyPair []byte) error {
 	if err != nil {
 		return err
 	}
-	if b.cube.pid, err = strconv.Atoi(strings.TrimSpace(string(pid))); err != nil {
+	b.cube.pid, err = strconv.Atoi(strings.TrimSpace(string(pid)))
+	if err != nil {
 		return err
 	}
 	b.edgeLog = supervisor.LogPath()

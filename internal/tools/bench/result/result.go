@@ -129,7 +129,8 @@ func (r *Result) Save(path string) error {
 
 // formatNumber formats a number with three significant digits. Integers and large numbers are written in full.
 func formatNumber(v float64) string {
-	switch a := math.Abs(v); {
+	a := math.Abs(v)
+	switch {
 	case v == math.Trunc(v) || a >= 1000:
 		return strconv.FormatFloat(v, 'f', 0, 64)
 	case a >= 100:

@@ -53,7 +53,8 @@ func (c Churn) Run(ctx context.Context, cfg Config) (_ *result.Result, err error
 	total := c.Instances
 	c.Instances -= moving
 	var followed []load.Job
-	if c.routed = c.Followers.Names > 0; c.routed {
+	c.routed = c.Followers.Names > 0
+	if c.routed {
 		c.Followers.Churning = min(max(c.Followers.Churning, 0), c.Followers.Names)
 		cfg.following = c.Followers.following(c.jobs(cfg.Classes), jobs)
 		followed = append(c.jobs(cfg.Classes), jobs...)

@@ -72,7 +72,8 @@ func (s *testbed) awaitFollowers(ctx context.Context, jobs []load.Job) (fleet.Fo
 					return fmt.Errorf("followers have %v of the %d endpoints of %s: %w", counts[j.Service()], j.Count,
 						j.Name, err)
 				}
-				if counts, err = s.fleets[0].EndpointCounts(); err != nil {
+				counts, err = s.fleets[0].EndpointCounts()
+				if err != nil {
 					return err
 				}
 			}

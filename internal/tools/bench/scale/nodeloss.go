@@ -55,7 +55,8 @@ func (l NodeLoss) Run(ctx context.Context, cfg Config) (_ *result.Result, err er
 	var first, last, back time.Time
 	err = s.withProfiling(ctx, r, 45, func() error {
 		return s.withTimeout(ctx, func(ctx context.Context) (err error) {
-			if first, last, err = s.awaitDown(ctx, l.Lost); err != nil {
+			first, last, err = s.awaitDown(ctx, l.Lost)
+			if err != nil {
 				return err
 			}
 			s.cfg.Progress("all killed nodes are marked as down")

@@ -77,7 +77,8 @@ func (b Restart) phase(ctx context.Context, s *testbed, server int, r *result.Re
 	var stale, tail []time.Duration
 	var last restartStats
 	for n := range b.Times {
-		if last, err = b.restartOnce(ctx, s, server); err != nil {
+		last, err = b.restartOnce(ctx, s, server)
+		if err != nil {
 			return fmt.Errorf("restart %d of %d (%s) failed: %w", n+1, b.Times, name, err)
 		}
 		s.cfg.Progress("%s: serving after %s, caught up after %s", name, last.stale.Round(time.Millisecond),

@@ -60,7 +60,8 @@ func startTestbed(ctx context.Context, cfg Config, split ...int) (_ *testbed, er
 			err = errors.Join(err, s.close())
 		}
 	}()
-	if s.c, err = cluster.Start(ctx, cfg.Cluster); err != nil {
+	s.c, err = cluster.Start(ctx, cfg.Cluster)
+	if err != nil {
 		return nil, err
 	}
 	if err := s.findLeader(ctx); err != nil {

@@ -57,7 +57,8 @@ func (s *Server) Block(to, secret string, more ...string) string {
 func startAndReadPort(t *testing.T, cmd *exec.Cmd) string {
 	t.Helper()
 	output, err := cmd.StderrPipe()
-	if err = errors.Join(err, cmd.Start()); err != nil {
+	err = errors.Join(err, cmd.Start())
+	if err != nil {
 		t.Fatalf("start rclone (to install it, run .ci/install): %v", err)
 	}
 	port, ended := make(chan string, 1), make(chan struct{})
