@@ -2,11 +2,13 @@ package session
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"io"
 	"log"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -24,6 +26,8 @@ const (
 	// maxMuxChunk is the maximum amount of yamux data per frame. It is kept small so that bulk transfers don't delay
 	// calls.
 	maxMuxChunk = 32 << 10
+	// muxWindow is the amount of unread data that a stream may hold. It is yamux's default, and its minimum.
+	muxWindow = 256 << 10
 )
 
 // streams multiplexes HTTP streams over a session. yamux is started lazily, when either side makes an HTTP request.
@@ -51,6 +55,7 @@ func (t *streams) open() (*yamux.Session, error) {
 	}
 	cfg := yamux.DefaultConfig()
 	cfg.AcceptBacklog = backlog
+	cfg.MaxStreamWindowSize = muxWindow
 	cfg.EnableKeepAlive = false // the session has its own pings
 	cfg.ConnectionWriteTimeout = writeTimeout
 	cfg.StreamOpenTimeout = writeTimeout      // normally takes milliseconds
@@ -144,20 +149,65 @@ func (t *streams) deliver(b []byte) error {
 type muxPipe struct {
 	*Session
 	in     chan []byte
-	unread []byte // unread holds the remainder of the last frame. Only yamux's receive loop accesses it.
+	unread [][]byte // the rest of the current yamux frame; only yamux's receive loop accesses it
 }
 
 func (p *muxPipe) Read(b []byte) (int, error) {
-	for len(p.unread) == 0 {
-		select {
-		case p.unread = <-p.in:
-		case <-p.done:
-			return 0, io.EOF
+	if len(p.unread) == 0 {
+		if err := p.receiveFrame(); err != nil {
+			return 0, err
 		}
 	}
-	n := copy(b, p.unread)
-	p.unread = p.unread[n:]
+	n := copy(b, p.unread[0])
+	p.unread[0] = p.unread[0][n:]
+	if len(p.unread[0]) == 0 {
+		p.unread = slices.Delete(p.unread, 0, 1)
+	}
 	return n, nil
+}
+
+// receiveFrame waits for a whole yamux frame. yamux locks a stream while it reads a frame's body. If it got the header
+// before a partition and the body after it, the stream's reader couldn't even time out in between.
+func (p *muxPipe) receiveFrame() error {
+	header, err := p.receiveChunk()
+	if err != nil {
+		return err
+	}
+	p.unread = append(p.unread, header)
+	for missing := muxBodySize(header); missing > 0; {
+		chunk, err := p.receiveChunk()
+		if err != nil {
+			p.unread = nil
+			return err
+		}
+		p.unread = append(p.unread, chunk)
+		missing -= len(chunk)
+	}
+	return nil
+}
+
+// receiveChunk waits for the data of the next session frame that has any.
+func (p *muxPipe) receiveChunk() ([]byte, error) {
+	for {
+		select {
+		case chunk := <-p.in:
+			if len(chunk) > 0 {
+				return chunk, nil
+			}
+		case <-p.done:
+			return nil, io.EOF
+		}
+	}
+}
+
+// muxBodySize returns the number of bytes that follow the header of a yamux data frame, and 0 for any other chunk.
+// yamux writes each header on its own. A body never exceeds the window, and yamux rejects a frame that claims to.
+func muxBodySize(chunk []byte) int {
+	const headerSize, typeData = 12, 0
+	if len(chunk) != headerSize || chunk[1] != typeData {
+		return 0
+	}
+	return int(min(binary.BigEndian.Uint32(chunk[8:]), muxWindow))
 }
 
 func (p *muxPipe) Write(b []byte) (n int, err error) {
