@@ -78,17 +78,19 @@ func Check(t *testing.T, section string, got Counts, tolerance Tolerance) {
 		margin = func(kind string, want float64) float64 { return tolerance.margin(kind, want) / 2 }
 	}
 	updated, changes, err := update(string(file), section, got, margin)
-	switch {
-	case err != nil:
+	if err != nil {
 		t.Fatal(err)
-	case len(changes) == 0:
-	case *rewrite:
-		if err := os.WriteFile(path, []byte(updated), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	default:
+	}
+	if len(changes) == 0 {
+		return
+	}
+	if !*rewrite {
 		t.Errorf("[%s] differs from internal/test/cost/counts.txt. If you intend that, run 'make counts'.\n%s", section,
 			strings.Join(changes, "\n"))
+		return
+	}
+	if err := os.WriteFile(path, []byte(updated), 0o644); err != nil {
+		t.Fatal(err)
 	}
 }
 

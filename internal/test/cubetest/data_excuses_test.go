@@ -112,8 +112,10 @@ func (t *dataset) excuseFor(at place, found []string) string {
 // excuseForSplit is like excuseFor for a second instance that gets other data than the first, which serves t.
 func (t *dataset) excuseForSplit(at place) string {
 	for _, c := range t.consents {
+		if c.revoked || c.kind != "split" {
+			continue
+		}
 		switch {
-		case c.revoked || c.kind != "split":
 		case c.volume == strings.TrimSuffix(at.name, ".1"):
 			return "consent: split"
 		case t.givenUp(): // After a failed deployment, new instances still get the old version.

@@ -216,8 +216,10 @@ func (m *dataModel) settle(app string, count int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for k, t := range m.datasets {
+		if k.app != app {
+			continue
+		}
 		switch {
-		case k.app != app:
 		case k.slot < count: // An array that is complete only meets a loss in its next run.
 			t.consents = slices.DeleteFunc(slices.Clone(t.consents), func(c *consent) bool {
 				awaitsPlacement := c.kind == "released" && t.isHostPath() && c.names(t)

@@ -66,9 +66,11 @@ func TestOperatorUsesEveryWriteRoute(t *testing.T) {
 	parameter := regexp.MustCompile(`\{\w+\}`)
 	for _, route := range httpapi.Routes() {
 		method, path, _ := strings.Cut(route.Pattern, " ")
+		if method == "GET" {
+			continue
+		}
 		request := regexp.MustCompile("(?m)^" + parameter.ReplaceAllString(route.Pattern, `[^/\n]+`) + "$")
 		switch {
-		case method == "GET":
 		case irrelevant[path]:
 			delete(irrelevant, path) // A second method needs its own decision.
 		case !request.MatchString(requests):

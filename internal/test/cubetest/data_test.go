@@ -289,8 +289,11 @@ func (o *operator) readFile(a *app, j *api.Job) {
 	named := slices.ContainsFunc(o.accepted, func(c *consent) bool {
 		return !c.revoked && c.volume == before.volume && c.kind == "backups"
 	})
-	switch ended := before.backup && !a.backup && len(data) > 0; {
-	case !ended:
+	backupsEnded := before.backup && !a.backup && len(data) > 0
+	if !backupsEnded {
+		return
+	}
+	switch {
 	case named:
 		o.count("consent: backups")
 	case o.entered.Sub(timeOf(data[0].rows[0])) < 2*writeInterval:

@@ -219,8 +219,11 @@ func (f forger) text() string {
 }
 
 func (f forger) fill(v reflect.Value) {
-	switch kind := v.Kind(); {
-	case !v.CanSet():
+	if !v.CanSet() {
+		return
+	}
+	kind := v.Kind()
+	switch {
 	case v.CanInt():
 		v.SetInt(oneOf[int64](f, 0, 1, -1, 1<<31-1, 1<<53, math.MinInt64, math.MaxInt64))
 	case v.CanUint():

@@ -433,13 +433,15 @@ func (w *writer) write(ctx context.Context) {
 	if count < 0 {
 		return // stopping a single instance has no lasting effect
 	}
+	if api.CodeOf(err) == api.CodeNotFound && count == 0 {
+		return // There was nothing to stop.
+	}
 	switch {
 	case err == nil:
 		w.acknowledged++
 		job.acknowledged = true
 		job.counts = maps.Clone(job.unknown)
 		job.counts[count] = true
-	case api.CodeOf(err) == api.CodeNotFound && count == 0:
 	case api.CodeOf(err) == api.CodeInvalid:
 		w.c.t.Errorf("%s: %v", name, err)
 	default:

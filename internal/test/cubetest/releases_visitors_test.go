@@ -25,7 +25,10 @@ func (v *visitors) arrive() (leave func()) {
 		got := v.answer(b)
 		if !got.Failed() || excusedAt.IsZero() {
 			excusedAt = time.Now()
-		} else if visits++; visits%3 == 0 {
+			return got
+		}
+		visits++
+		if visits%3 == 0 {
 			switch status := statusOfShop(server, edge); status {
 			case "":
 				excusedAt = time.Now()

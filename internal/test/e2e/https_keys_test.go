@@ -110,11 +110,12 @@ func (f *httpsFleet) keysStaySecret() {
 func (f *httpsFleet) search(places map[string]string, key soughtKey) {
 	atHome := false
 	for place, data := range places {
-		switch {
-		case !reveals(data, key.value):
-		case key.home != "" && strings.HasSuffix(place, key.home):
+		if !reveals(data, key.value) {
+			continue
+		}
+		if key.home != "" && strings.HasSuffix(place, key.home) {
 			atHome = true
-		default:
+		} else {
 			f.t.Errorf("found %s in %s", key.name, place)
 		}
 	}

@@ -85,8 +85,10 @@ func (to *target) send(method, id string) *answer {
 	}
 	a.err = to.roundTrip(a, body)
 	a.ended = time.Now()
+	if a.err != nil {
+		return a
+	}
 	switch {
-	case a.err != nil:
 	case a.status != http.StatusOK:
 		a.err = fmt.Errorf("status %d: %.300q", a.status, a.text)
 	case strings.Contains(to.path, "/work"):

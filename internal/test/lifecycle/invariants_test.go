@@ -387,12 +387,15 @@ func (w *world) checkNotStuck() {
 			}
 			for slot := range uint32(t.Count) {
 				b := all[slot]
-				switch {
-				case b != nil && b.live == 1, open != nil:
-				case b != nil && b.newest.Phase == api.PhaseFailed, gaveUp(s, job.Name, t.Name):
-				case job.Type.Completes() && s.Completed(job.Name, t.Name, job.Version, slot):
-				case w.gaveUp(s, job):
-				default:
+				if open != nil || (b != nil && b.live == 1) {
+					continue
+				}
+				failed := b != nil && b.newest.Phase == api.PhaseFailed
+				if failed || gaveUp(s, job.Name, t.Name) {
+					continue
+				}
+				completed := job.Type.Completes() && s.Completed(job.Name, t.Name, job.Version, slot)
+				if !completed && !w.gaveUp(s, job) {
 					w.fatalf("%s/%s[%d] has no instance, and no evaluation is open: %+v", job.Name, t.Name, slot, b)
 				}
 			}

@@ -234,10 +234,9 @@ func (i *instance) step(luck int) {
 		st.Health = api.HealthUnknown
 		st.Failure = model.FailureExit
 		st.ExitCode = 1
-	case i.kind == "bad":
-	case i.batch:
+	case i.kind != "bad" && i.batch:
 		st.Phase, st.Health = api.PhaseComplete, api.HealthUnknown
-	default:
+	case i.kind != "bad": // A bad version runs, but never becomes healthy.
 		st.Health = api.HealthHealthy
 	}
 	if st != i.status {

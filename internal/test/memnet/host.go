@@ -45,12 +45,24 @@ func (h *Host) Listen(addr string) (net.Listener, error) {
 	return h.listen(addr)
 }
 
+// canBind reports whether ip is the host's own address, or stands for any address.
+func (h *Host) canBind(ip string) bool {
+	if ip == "" {
+		return true
+	}
+	a, err := netip.ParseAddr(ip)
+	if err != nil {
+		return false
+	}
+	return a.IsUnspecified() || a.String() == h.ip
+}
+
 func (h *Host) listen(addr string) (*listener, error) {
 	ip, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		return nil, err
 	}
-	if a, err := netip.ParseAddr(ip); ip != "" && (err != nil || (!a.IsUnspecified() && a.String() != h.ip)) {
+	if !h.canBind(ip) {
 		return nil, &net.OpError{Op: "listen", Net: "tcp",
 			Err: fmt.Errorf("%s is not an address of %s: %w", ip, h.ip, syscall.EADDRNOTAVAIL)}
 	}

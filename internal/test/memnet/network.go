@@ -254,7 +254,10 @@ func (n *Network) deliver(from *Transport, to netip.AddrPort, b []byte) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	h := n.hosts[to.Addr().String()]
-	if h == nil || n.blocked(from.host, h) || h.down != 0 || from.host.down != 0 {
+	if h == nil || n.blocked(from.host, h) {
+		return
+	}
+	if h.down != 0 || from.host.down != 0 {
 		return
 	}
 	if wait := stalledFor(from.host, h); wait > 0 {

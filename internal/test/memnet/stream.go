@@ -169,13 +169,15 @@ func (h *half) read(b []byte) (int, error) {
 			return 0, os.ErrDeadlineExceeded
 		case len(b) == 0:
 			return 0, nil
-		case h.held:
-		case len(h.queue) > 0:
-			if !h.queue[0].at.After(now) {
+		}
+		if !h.held {
+			if len(h.queue) > 0 && !h.queue[0].at.After(now) {
 				return h.take(b), nil
 			}
-		case h.writeClosed && !h.endAt.After(now):
-			return 0, io.EOF
+			ended := h.writeClosed && !h.endAt.After(now)
+			if len(h.queue) == 0 && ended {
+				return 0, io.EOF
+			}
 		}
 		h.wake.Wait()
 	}
