@@ -99,7 +99,8 @@ build: ## build bin/cube
 
 .PHONY: generate
 generate: ## update the state machine's checksums and golden files, openapi.json, and the generated parts of the docs
-	$(FAST_GO) generate ./...
+	@# fsm embeds the checksums that it generates. If it didn't come first, all that imports it would compile twice.
+	$(FAST_GO) generate ./fsm ./...
 
 .PHONY: counts
 counts: ## update what work costs in internal/test/cost/counts.txt; the second half needs root, installs packages

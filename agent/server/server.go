@@ -1,5 +1,6 @@
 // Package server builds a Cube server from its subsystems, runs them, and tells them when to lead. Each subsystem is a
-// package below this one that owns its state, its endpoints and its leader loops. All of them build on package replica.
+// package that owns its state, its endpoints and its leader loops. The folders below this one group them by subject:
+// core, images, machines, network, security, storage, workloads and operations. Each only imports those before it.
 //
 // The server does not serve HTTP itself: package httpapi hands each subsystem to its routes, and sessions are served by
 // the handler passed to Run. Leader-only methods return CodeNotLeader on followers, so that the handler can forward the

@@ -1,6 +1,3 @@
-// Package images stores pushed and built images. It receives their layers, copies them between servers, delivers them
-// to nodes, and deletes those that nothing needs. Package imagestore has the files. It also pins the
-// images of submitted jobs to their digests, including those in registries.
 package images
 
 import (

@@ -1,5 +1,5 @@
 // Package imagestore stores image blobs as files on a server's disk. It knows nothing about other servers or the
-// replicated state. DESIGN.md explains how package server builds replication on top of it.
+// replicated state. DESIGN.md explains how package images builds replication on top of it.
 package imagestore
 
 import (
