@@ -25,16 +25,19 @@ var (
 func codeBlock(language, code string) string {
 	code = strings.TrimSuffix(code, "\n")
 	var body string
-	switch {
-	case language == "console" || (language == "" && strings.HasPrefix(code, "$ ")):
+	if language == "" && strings.HasPrefix(code, "$ ") {
+		language = "console"
+	}
+	switch language {
+	case "console":
 		body = highlightTranscript(code)
-	case language == "hcl":
+	case "hcl":
 		body = highlight(hclTokens(), code)
-	case language == "json":
+	case "json":
 		body = highlight(jsonTokens(), code)
-	case language == "sh":
+	case "sh":
 		body = highlight(shellTokens(), code)
-	case language == "yaml" || language == "ini":
+	case "yaml", "ini":
 		body = highlight(settingsTokens(), code)
 	default:
 		body = template.HTMLEscapeString(code)

@@ -51,7 +51,10 @@ func FollowsLink(r *http.Request) bool {
 	}
 	// Browsers only send Sec-Fetch-Dest to HTTPS and loopback addresses.
 	destination := r.Header.Get("Sec-Fetch-Dest")
-	return destination == "document" || (destination == "" && r.Header.Get("Origin") == "")
+	if destination == "" {
+		return r.Header.Get("Origin") == ""
+	}
+	return destination == "document"
 }
 
 func isUnder(path, dir string) bool { return path == dir || strings.HasPrefix(path, dir+"/") }

@@ -49,8 +49,8 @@ func Serve(ctx context.Context, conn io.ReadWriteCloser,
 		Resize: sizes, Signals: signals})
 	in.Close()
 
-	// Send the exit status even if ctx is canceled. The client closes the connection once it has read that far, and has
-	// its time for as long as it sends keepalives.
+	// Send the exit status even if ctx is canceled. The client closes the connection once it has read that far. It may
+	// take its time, as long as it sends keepalives.
 	ep.wg.Go(func() {
 		<-ep.ctx.Done()
 		select {
@@ -67,21 +67,26 @@ func Serve(ctx context.Context, conn io.ReadWriteCloser,
 
 func exitFrame(code int, err error) []byte {
 	e := ExitStatus{Code: code}
-	var known *api.Error
-	switch {
-	case err == nil:
-	case errors.As(err, &known):
-		e.Error = &api.Error{Code: known.Code, Message: err.Error()}
-	case errors.Is(err, context.Canceled):
-		e.Error = api.Errorf(api.CodeUnavailable, "the command was stopped because the agent is shutting down")
-	default:
-		e.Error = api.Errorf(api.CodeInternal, "%s", err.Error())
+	if err != nil {
+		e.Error = exitError(err)
 	}
 	text, err := json.Marshal(&e)
 	if err != nil || len(text) > maxPayload {
 		text = fmt.Appendf(nil, `{"Code":%d}`, code)
 	}
 	return frame(kindExit, text)
+}
+
+// exitError converts err to the form in which the client gets it.
+func exitError(err error) *api.Error {
+	var known *api.Error
+	switch {
+	case errors.As(err, &known):
+		return &api.Error{Code: known.Code, Message: err.Error()}
+	case errors.Is(err, context.Canceled):
+		return api.Errorf(api.CodeUnavailable, "the command was stopped because the agent is shutting down")
+	}
+	return api.Errorf(api.CodeInternal, "%s", err.Error())
 }
 
 // handleClientFrame handles a frame from the client. It never blocks.

@@ -211,7 +211,8 @@ func (s *Schedule) nextWithoutRepeats(after time.Time, zone *time.Location) time
 			continue
 		}
 		for hour := range 24 {
-			if s.hours>>hour&1 == 0 || (n == 0 && hour*60+59 < now) {
+			hourIsOver := n == 0 && hour*60+59 < now
+			if hourIsOver || s.hours>>hour&1 == 0 {
 				continue
 			}
 			for minute := range 60 {

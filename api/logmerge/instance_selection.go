@@ -17,7 +17,8 @@ func (r *Reader) selectAllocs(status *api.JobStatus) []*api.Allocation {
 	}
 	return slices.DeleteFunc(slices.Clone(status.Allocations), func(a *api.Allocation) bool {
 		task := status.Job.Task(a.Task)
-		return a.Phase.Terminal() && (task == nil || a.Slot >= status.Job.Slots(task))
+		slotRemoved := task == nil || a.Slot >= status.Job.Slots(task)
+		return a.Phase.Terminal() && slotRemoved
 	})
 }
 
@@ -33,7 +34,11 @@ func (r *Reader) replaced(status *api.JobStatus) []*api.Allocation {
 
 // MayHaveLogs reports whether an instance may have logs. Hooks and sidecars can write before the main container starts.
 func MayHaveLogs(a *api.Allocation, part string) bool {
-	return !a.StartedAt.IsZero() || (part != "" && (a.Phase != api.PhasePending || a.Restarts > 0))
+	if !a.StartedAt.IsZero() {
+		return true
+	}
+	partsMayHaveRun := a.Phase != api.PhasePending || a.Restarts > 0
+	return part != "" && partsMayHaveRun
 }
 
 // allocsToFollow returns all running allocations. For slots with no running allocation, it includes the most recent
@@ -43,7 +48,10 @@ func allocsToFollow(allocs []*api.Allocation, part string) []*api.Allocation {
 	have := map[api.SlotKey]bool{}
 	for _, live := range []bool{true, false} {
 		for _, a := range allocs {
-			if !MayHaveLogs(a, part) || a.Phase.Terminal() == live || (!live && have[a.SlotKey()]) {
+			if !MayHaveLogs(a, part) || a.Phase.Terminal() == live {
+				continue
+			}
+			if !live && have[a.SlotKey()] {
 				continue
 			}
 			have[a.SlotKey()] = true
@@ -55,9 +63,8 @@ func allocsToFollow(allocs []*api.Allocation, part string) []*api.Allocation {
 
 // jobFinished reports whether the job has finished and all of its instances have exited.
 func jobFinished(status *api.JobStatus) bool {
-	switch {
-	case status.Job.Stopped, status.Summary.Status == api.JobComplete, status.Summary.Status == api.JobFailed:
-	default:
+	ended := status.Summary.Status == api.JobComplete || status.Summary.Status == api.JobFailed
+	if !status.Job.Stopped && !ended {
 		return false
 	}
 	return !slices.ContainsFunc(status.Allocations, func(a *api.Allocation) bool { return !a.Phase.Terminal() })

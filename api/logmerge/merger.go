@@ -155,7 +155,9 @@ func (m *merger) next(now time.Time) (line *queuedLine, wait time.Duration, done
 	if first == nil {
 		return nil, 0, m.closed && len(m.streams) == 0
 	}
-	if waited := now.Sub(oldest); !all && !full && waited < m.maxDelay {
+	// A stream without a queued line may still deliver an earlier one. A full queue can't wait for that.
+	awaitOthers := !all && !full
+	if waited := now.Sub(oldest); awaitOthers && waited < m.maxDelay {
 		return nil, m.maxDelay - waited, false
 	}
 	l := first.queue[0]
@@ -182,12 +184,17 @@ func (s *stream) enqueue(line []byte, omitted int) error {
 		s.skip--
 		return nil
 	}
-	if s.skip > 0 && s.skip == s.repeated && at.After(s.last) {
+	nothingResent := s.skip > 0 && s.skip == s.repeated
+	if nothingResent && at.After(s.last) {
 		// After a reconnect, the node should resend the last lines we received. If the node doesn't resend them, those
 		// lines have been deleted, and later lines may be missing too.
 		s.gap()
 	}
-	s.seen, s.skip, s.untimed = true, 0, s.untimed || at.IsZero()
+	s.seen = true
+	s.skip = 0
+	if at.IsZero() {
+		s.untimed = true
+	}
 	s.advance(at)
 	for {
 		s.merger.mu.Lock()

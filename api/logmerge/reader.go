@@ -150,10 +150,13 @@ func (r *Reader) Run(ctx context.Context, out Output) error {
 	if cause := context.Cause(ctx); cause != nil && !errors.Is(cause, context.Canceled) {
 		return cause
 	}
-	if err == nil && !r.request.Follow && r.missing.Load() > 0 {
+	if err != nil {
+		return err
+	}
+	if !r.request.Follow && r.missing.Load() > 0 {
 		return ErrIncomplete
 	}
-	return err
+	return nil
 }
 
 // followAll streams logs from all instances, including any that start later, until the job finishes.
@@ -239,7 +242,8 @@ func (r *Reader) attach(ctx context.Context, allocs []*api.Allocation, request a
 func (r *Reader) next(ctx context.Context, index uint64) (*api.JobStatus, uint64, error) {
 	for warned := false; ; warned = true {
 		status, now, err := r.status(ctx, index)
-		if !r.request.RetryOutages || !api.IsTransient(err) || ctx.Err() != nil {
+		retryable := r.request.RetryOutages && api.IsTransient(err)
+		if !retryable || ctx.Err() != nil {
 			return status, now, err
 		}
 		if !warned && api.IsOutage(err) {
@@ -264,7 +268,9 @@ func (r *Reader) status(ctx context.Context, index uint64) (*api.JobStatus, uint
 	if slot, id := r.request.Instance, r.request.Allocation; slot >= 0 || id != "" {
 		one := *status
 		one.Allocations = slices.DeleteFunc(slices.Clone(status.Allocations), func(a *api.Allocation) bool {
-			return (slot >= 0 && a.Slot != slot) || (id != "" && a.ID != id)
+			otherSlot := slot >= 0 && a.Slot != slot
+			otherID := id != "" && a.ID != id
+			return otherSlot || otherID
 		})
 		status = &one
 	}
@@ -276,7 +282,10 @@ func (r *Reader) follow(ctx context.Context, a *api.Allocation, f *Follower) {
 	err := f.Follow(ctx)
 	r.ended.Add(1)
 	r.reportMissing(ctx, a, f, err)
-	if err == nil && ctx.Err() == nil && !a.Phase.Terminal() && !f.endReported {
+	if err != nil || ctx.Err() != nil {
+		return
+	}
+	if !a.Phase.Terminal() && !f.endReported {
 		f.notify(NoticeEnded, "%s (%.8s) has ended", a.Name, a.ID)
 	}
 }
@@ -290,8 +299,8 @@ func (r *Reader) reportMissing(ctx context.Context, a *api.Allocation, f *Follow
 		f.notify(NoticeArchived, "%s (%.8s) has been cleaned up, so only a search finds its output", a.Name, a.ID)
 		return
 	}
-	if code := api.CodeOf(err); code == api.CodeForbidden || code == api.CodeUnauthenticated ||
-		code == api.CodeTokenReplaced {
+	switch api.CodeOf(err) {
+	case api.CodeForbidden, api.CodeUnauthenticated, api.CodeTokenReplaced:
 		r.abort(err) // the other instances would fail in the same way
 		return
 	}

@@ -38,7 +38,7 @@ type cursor struct {
 	stop func()
 }
 
-// mergeAll only opens a part when its time has come. Notices have no time, so they pass at once.
+// mergeAll only opens a part once the merge reaches its first line. Notices have no time, so they come at once.
 func mergeAll(parts []Found, yield func(api.LogEntry) bool) {
 	slices.SortStableFunc(parts, func(a, b Found) int { return strings.Compare(a.First, b.First) })
 	var open []*cursor
@@ -88,9 +88,11 @@ func mergeTail(parts []Found, q api.LogSearch, yield func(api.LogEntry) bool) {
 	}
 	latest.trim()
 	lines, matches := lastMatches(latest.lines, q)
-	if latest.dropped != "" && matches < q.Tail &&
-		!yield(NoticeGap.Entry("only the last %d lines are shown, because the result is very long", len(lines))) {
-		return
+	if latest.dropped != "" && matches < q.Tail {
+		notice := NoticeGap.Entry("only the last %d lines are shown, because the result is very long", len(lines))
+		if !yield(notice) {
+			return
+		}
 	}
 	slices.Values(lines)(yield)
 }
@@ -117,7 +119,9 @@ func lastMatches(lines []api.LogEntry, q api.LogSearch) (kept []api.LogEntry, ma
 	}
 	for i, e := range lines {
 		if from, ok := first[e.ID]; ok && i >= from {
-			e.StartsGroup = e.StartsGroup || (i == from && q.Context > 0)
+			if i == from && q.Context > 0 {
+				e.StartsGroup = true
+			}
 			kept = append(kept, e)
 		}
 	}

@@ -86,7 +86,7 @@ func parseAddress(address, defaultPort string) (*url.URL, error) {
 		full = "http://" + address
 	}
 	u, err := url.Parse(full)
-	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") || strings.Trim(u.Path, "/") != "" {
+	if err != nil || !isBaseURL(u) {
 		return nil, api.Errorf(api.CodeInvalid, "address must be http://host:port, host:port or unix:///path, got %q",
 			address)
 	}
@@ -97,6 +97,14 @@ func parseAddress(address, defaultPort string) (*url.URL, error) {
 			u.Port())
 	}
 	return &url.URL{Scheme: u.Scheme, Host: u.Host}, nil
+}
+
+// isBaseURL reports whether u is an HTTP or HTTPS URL with a host and without a path.
+func isBaseURL(u *url.URL) bool {
+	if u.Scheme != "http" && u.Scheme != "https" {
+		return false
+	}
+	return u.Host != "" && strings.Trim(u.Path, "/") == ""
 }
 
 func newTransport(dial func(ctx context.Context, network, address string) (net.Conn, error)) *http.Transport {
@@ -248,7 +256,11 @@ func (c *Client) send(ctx context.Context, method, path string, header http.Head
 		req.Header[k] = v
 	}
 	resp, err := c.http.Do(req)
-	if err != nil && method != http.MethodGet && sent.Load() {
+	if err != nil {
+		mayHaveWritten := method != http.MethodGet && sent.Load()
+		if !mayHaveWritten {
+			return nil, c.connectionError(ctx, err)
+		}
 		if ctx.Err() != nil && writesNothing(method, path) {
 			return nil, c.connectionError(ctx, err)
 		}
@@ -257,9 +269,6 @@ func (c *Client) send(ctx context.Context, method, path string, header http.Head
 		}
 		return nil, api.Errorf(api.CodeUnknown, "the connection to %s was lost before it answered: %w", c.address,
 			errors.Unwrap(err))
-	}
-	if err != nil {
-		return nil, c.connectionError(ctx, err)
 	}
 	c.reached.Store(true)
 	if resp.StatusCode/100 == 2 {

@@ -48,10 +48,11 @@ func (c *Client) Events(ctx context.Context, r api.EventRequest, handle func(api
 	for lines := json.NewDecoder(bufio.NewReader(body)); ; {
 		line := EventLine{EventView: &api.EventView{}}
 		err := lines.Decode(&line)
+		betweenBatches := marked && len(batch.Events) == 0
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case errors.Is(err, io.EOF) && !r.Follow && marked && len(batch.Events) == 0:
+		case errors.Is(err, io.EOF) && !r.Follow && betweenBatches:
 			return nil
 		case err != nil:
 			return api.Errorf(api.CodeUnavailable, "the event stream from %s was interrupted: %w", c.address, err)

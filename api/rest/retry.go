@@ -39,14 +39,18 @@ func Retry[T any](ctx context.Context, p RetryPolicy, request func() (T, error))
 	var giveUp time.Time
 	for try, interruptions := 0, 0; ; try++ {
 		v, err := request()
-		if err != nil && ctx.Err() != nil && interruptions > 0 {
+		if err == nil {
+			return v, nil
+		}
+		if ctx.Err() != nil && interruptions > 0 {
 			return v, abandoned(err)
 		}
-		if err == nil || ctx.Err() != nil || !p.Retryable(err, try) {
+		if ctx.Err() != nil || !p.Retryable(err, try) {
 			return v, err
 		}
 		interrupted := api.CodeOf(err) == api.CodeUnknown
-		if try == 0 || (interrupted && interruptions < MaxInterruptions) {
+		restartsTimeout := interrupted && interruptions < MaxInterruptions
+		if try == 0 || restartsTimeout {
 			giveUp = time.Now().Add(p.Timeout)
 			if p.Waiting != nil {
 				p.Waiting(err)
@@ -81,7 +85,10 @@ func abandoned(err error) error {
 // has answered before. If none has, an unreachable address is probably a mistake, and should be reported at once.
 func Retryable(err error, reached bool) bool {
 	code := api.CodeOf(err)
-	return api.NothingWritten(err) || code == api.CodeUnknown || (code == api.CodeUnavailable && reached)
+	if api.NothingWritten(err) || code == api.CodeUnknown {
+		return true
+	}
+	return code == api.CodeUnavailable && reached
 }
 
 // retrying makes a request, and repeats it if the client retries and that is safe.
@@ -90,7 +97,10 @@ func retrying[T any](ctx context.Context, c *Client, method, target string, requ
 		return request()
 	}
 	return Retry(ctx, RetryPolicy{Timeout: retryTimeout, Retryable: func(err error, try int) bool {
-		return api.NothingWritten(err) || (repeatable(method, target) && Retryable(err, try > 0 || c.reached.Load()))
+		if api.NothingWritten(err) {
+			return true
+		}
+		return repeatable(method, target) && Retryable(err, try > 0 || c.reached.Load())
 	}}, request)
 }
 

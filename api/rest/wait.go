@@ -73,8 +73,11 @@ func (c *Client) waitFor(ctx context.Context, name string, version uint64) error
 		}
 		last = status
 		version = cmp.Or(version, status.Job.Version)
-		switch r := status.Readiness; {
-		case status.Job.Version < version: // A server may lag behind.
+		if status.Job.Version < version {
+			continue // A server may lag behind.
+		}
+		r := status.Readiness
+		switch {
 		case status.Job.Version > version:
 			return Superseded(status, version)
 		case r.Needs != "":
@@ -119,7 +122,10 @@ func WatchJob(ctx context.Context, client api.Jobs, name string) iter.Seq2[*api.
 		var q api.Query
 		for {
 			status, meta, err := client.Job(ctx, name, q)
-			if ctx.Err() != nil || !yield(status, err) || (err != nil && !signal.Pause(ctx, retryPause)) {
+			if ctx.Err() != nil || !yield(status, err) {
+				return
+			}
+			if err != nil && !signal.Pause(ctx, retryPause) {
 				return
 			}
 			q = api.Query{} // After an error, the next query returns at once.

@@ -12,7 +12,9 @@ import (
 func BackupProblem(server string, t api.BackupTarget, leaderSince, now time.Time) (_ api.Problem, ok bool) {
 	overdue := now.Sub(t.LastVerified) > 2*t.Every
 	// Give a new leader time to take its first backup, for example after the whole cluster was shut down.
-	if t.Error == "" && (!overdue || now.Sub(leaderSince) <= t.Every) {
+	newLeader := now.Sub(leaderSince) <= t.Every
+	late := overdue && !newLeader
+	if t.Error == "" && !late {
 		return api.Problem{}, false
 	}
 	p := api.Problem{Kind: api.KindBackupFailed,

@@ -179,7 +179,10 @@ func distinct(m *model.TimelineEntry) (n uint32) {
 // repeats returns " 3 times in 5m" if the event happened more than once to each instance.
 func repeats(m *model.TimelineEntry) string {
 	named := m.Incomplete&model.GapSlots == 0
-	if (!named && m.Type != model.EventRestarted) || (named && m.Count <= distinct(m)) {
+	if !named && m.Type != model.EventRestarted {
+		return ""
+	}
+	if named && m.Count <= distinct(m) {
 		return ""
 	}
 	text := fmt.Sprintf(" %d times", m.Count)

@@ -57,7 +57,8 @@ func warnAboutTraffic(t *api.Task, warn func(summary, hint string)) {
 		}
 	}
 	for _, p := range t.Ports {
-		if p.Static != 0 && p.Public == nil && p.Address == "" {
+		privateByDefault := p.Public == nil && p.Address == ""
+		if p.Static != 0 && privateByDefault {
 			warn(fmt.Sprintf("static port %d is private to the cluster", p.Static), fmt.Sprintf(
 				"To open it, add public = true to port %q. To hide this warning, add public = false.", p.Label))
 		}
@@ -85,7 +86,10 @@ func warnAboutServiceNames(t *api.Task, warn func(summary, hint string)) {
 // LabelWarnings says what makes routes when a job first gets Traefik's labels. It says so only once, because the labels
 // are right for those who run Traefik. current is nil for a new job.
 func LabelWarnings(current, j *api.Job) []api.Problem {
-	if !hasTraefikLabels(j) || (current != nil && hasTraefikLabels(current)) {
+	if !hasTraefikLabels(j) {
+		return nil
+	}
+	if current != nil && hasTraefikLabels(current) {
 		return nil
 	}
 	return []api.Problem{JobWarning(j.Name, fmt.Sprintf("job %q: Cube makes no routes from traefik.* labels", j.Name),
@@ -105,9 +109,12 @@ func hasTraefikLabels(j *api.Job) bool {
 }
 
 func warnAboutHooks(t *api.Task, warn func(summary, hint string)) {
+	if t.Count <= 1 && t.Scale == nil {
+		return
+	}
 	for _, p := range t.Parts {
 		migrates := strings.Contains(p.Name+" "+strings.Join(p.Args, " "), "migrat")
-		if p.Kind == api.KindPrestart && migrates && (t.Count > 1 || t.Scale != nil) {
+		if p.Kind == api.KindPrestart && migrates {
 			warn(fmt.Sprintf("prestart %q runs in every instance, possibly at the same time", p.Name),
 				"To run a migration once, use a release block.")
 		}
@@ -135,7 +142,10 @@ func warnAboutGuest(t *api.Task, kind api.JobType, warn func(summary, hint strin
 
 // StartsOver warns that a stopped batch job with several instances doesn't go on where it was. current may be nil.
 func StartsOver(current, next *api.Job) []api.Problem {
-	if current == nil || !current.Stopped || next.Type != api.JobBatch || next.Launches() {
+	if current == nil || !current.Stopped {
+		return nil
+	}
+	if next.Type != api.JobBatch || next.Launches() {
 		return nil
 	}
 	instances := 0

@@ -100,7 +100,8 @@ func formatAmount(kind api.FilterKind, n int64) string {
 // Failure describes why a node cannot run an instance, such as "not ready for 3s (down)". If now is
 // zero, the duration is left out.
 func Failure(f *api.FilterFailure, now time.Time) string {
-	if f.Kind == api.FilterReady && !f.Since.IsZero() && !now.IsZero() {
+	durationKnown := !f.Since.IsZero() && !now.IsZero()
+	if f.Kind == api.FilterReady && durationKnown {
 		return "not ready for " + now.Sub(f.Since).Round(time.Second).String() + " (" + Seen(&f.FilterResult) + ")"
 	}
 	return failure(f.Filter, Wanted(&f.FilterResult), Seen(&f.FilterResult))

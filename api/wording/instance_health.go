@@ -9,7 +9,10 @@ import (
 // FailsDefaultCheck reports whether a running instance of a task without checks can't be reached. Default checks are
 // only mentioned when they fail.
 func FailsDefaultCheck(t *api.Task, a *api.Allocation) bool {
-	return len(t.Ports) > 0 && a.Phase == api.PhaseRunning && a.Health != api.HealthHealthy && a.Message != ""
+	if len(t.Ports) == 0 || a.Phase != api.PhaseRunning {
+		return false
+	}
+	return a.Health != api.HealthHealthy && a.Message != ""
 }
 
 // ShowsHealth reports whether it would be misleading to only say how many of a job's instances are running.

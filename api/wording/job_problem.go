@@ -23,7 +23,8 @@ func NotPlacedProblem(j *api.Job, e *api.Explanation, nearest *api.NodeDiagnosis
 	missing := e.Wanted - e.Placed
 	p := jobProblem(api.KindNotPlaced, j.Name, api.SeverityError,
 		someInstances(missing, e.Wanted, TaskLabel(j, e.Task))+" not placed", whyNotPlaced(e), "")
-	if j.Type.Completes() || (!e.NoNodeFits() && !e.GaveUp) {
+	stuck := e.NoNodeFits() || e.GaveUp
+	if j.Type.Completes() || !stuck {
 		p.Severity = api.SeverityWarning // It is normal for batch jobs and dependent tasks to wait.
 	}
 	switch {
@@ -32,8 +33,8 @@ func NotPlacedProblem(j *api.Job, e *api.Explanation, nearest *api.NodeDiagnosis
 		p.Hint = "Add a machine to the cluster. 'cube node invite' prints the command to run on that machine."
 	case missing <= 0:
 		p.Summary = "Waiting to apply changes to instances"
-	case reason.Has(e.Note, reason.BoundToBackup): // The note says what to do, and another node would not help.
-	case nearest != nil:
+	case nearest != nil && !reason.Has(e.Note, reason.BoundToBackup):
+		// With BoundToBackup, the note says what to do, and another node would not help.
 		p.Hint = whatWouldFit(nearest)
 	}
 	if p.Severity == api.SeverityWarning {
@@ -236,7 +237,9 @@ func memoryHint(f *FailingInstances, t *api.Task) string {
 			api.FormatMiB(t.Resources.MemoryLimit()))
 	}
 	key := "memory"
-	if r := t.Resources; r.MemoryMax != 0 && (r.Memory != api.DefaultMemory || r.MemoryMax != api.DefaultMemoryMax) {
+	r := t.Resources
+	usesDefaults := r.Memory == api.DefaultMemory && r.MemoryMax == api.DefaultMemoryMax
+	if r.MemoryMax != 0 && !usesDefaults {
 		key = "memory_max"
 	}
 	return fmt.Sprintf("Task %s is limited to %s. Raise %s in its resources block and run the job again.", t.Name,

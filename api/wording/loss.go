@@ -151,7 +151,8 @@ func MovedPasswords(current, next *api.Job) (warnings []api.Problem) {
 		for _, is := range next.Tasks {
 			sameData := slices.ContainsFunc(was.WrittenSources(),
 				func(source string) bool { return slices.Contains(is.WrittenSources(), source) })
-			follows := is.Name == was.Name || (next.Task(was.Name) == nil && sameData)
+			renamed := next.Task(was.Name) == nil && sameData
+			follows := is.Name == was.Name || renamed
 			if variable := was.MovedPassword(is); follows && variable != "" {
 				warnings = append(warnings, JobWarning(next.Name,
 					fmt.Sprintf("task %q gets %s in another way, so Cube can't tell whether it changes", is.Name, variable),

@@ -26,9 +26,12 @@ func NodeProblems(n *api.Node, disconnected bool) []string {
 	}
 	for _, name := range slices.Sorted(maps.Keys(n.Drivers)) {
 		d := n.Drivers[name]
+		if d.Healthy || d.Reason == "" || d.Fault == api.FaultFull {
+			continue
+		}
 		// Ignore drivers that are not installed, except for the default one on a node that isn't made for sandboxes.
 		expected := name == api.DefaultDriver && (d.Fault != "" || !n.Drivers[api.DriverExec].Healthy)
-		if d.Healthy || d.Reason == "" || d.Fault == api.FaultFull || (!d.Detected && !expected) {
+		if !d.Detected && !expected {
 			continue
 		}
 		out = append(out, "driver "+name+": "+d.Reason)

@@ -16,7 +16,10 @@ func ScaleWarnings(current, next *api.Job) []api.Problem {
 	}
 	name, _, _, _, _ := reason.Scaled.Parse(current.Scaled.What)
 	before, after := current.Task(name), next.Task(name)
-	if before == nil || after == nil || before.Count == after.Count || after.Scale != nil {
+	if before == nil || after == nil {
+		return nil
+	}
+	if before.Count == after.Count || after.Scale != nil {
 		return nil
 	}
 	summary := fmt.Sprintf("%s manually scaled %s. This file sets the count to %d",

@@ -137,10 +137,14 @@ func (r *Refusal) allowFix() string {
 func (r *Refusal) undeclaredFix() string {
 	var numbers []int
 	for _, p := range r.Task.Ports {
+		if p.UDP() != r.UDP {
+			continue
+		}
 		switch {
-		case p.UDP() == r.UDP && p.ServicePort() == 0 && api.TraitsOf(r.Task.Driver).Sandboxed:
-			return fmt.Sprintf("add at = %d to port %q of %s", r.Port, p.Label, r.task())
-		case p.UDP() != r.UDP || p.ServicePort() == 0:
+		case p.ServicePort() == 0:
+			if api.TraitsOf(r.Task.Driver).Sandboxed {
+				return fmt.Sprintf("add at = %d to port %q of %s", r.Port, p.Label, r.task())
+			}
 		case p.To == int(r.Port) || p.Static == int(r.Port):
 			return fmt.Sprintf("connect to %s:%d instead", r.Host, p.ServicePort())
 		default:

@@ -28,8 +28,11 @@ func DataUnderEarlierCode(current, target *api.Job) (found []api.Problem) {
 	downgrades := current.Downgrades(target)
 	for _, t := range target.Tasks {
 		now := current.Task(t.Name)
+		if now == nil || api.SameImage(now.Image, t.Image) {
+			continue
+		}
 		needsConsent := slices.ContainsFunc(downgrades, func(d api.Downgrade) bool { return d.Earlier == t })
-		if now == nil || api.SameImage(now.Image, t.Image) || !t.KeepsData() || needsConsent {
+		if !t.KeepsData() || needsConsent {
 			continue
 		}
 		found = append(found, JobWarning(current.Name,

@@ -76,11 +76,12 @@ func simulationSummary(s *api.Simulation) string {
 	var parts []string
 	for _, p := range []outcomeCount{{s.Missing, "not placed"}, {s.Moved, "moved"}, {s.Replaced, "replaced"},
 		{s.InPlace, "updated in place"}, {s.Placed, "added"}, {s.Stopped, "stopped"}, {s.Evicted, "preempted"}} {
-		switch {
-		case p.n == 0:
-		case len(parts) == 0: // only the first count includes the noun: "2 instances moved, 1 added"
+		if p.n == 0 {
+			continue
+		}
+		if len(parts) == 0 { // only the first count includes the noun: "2 instances moved, 1 added"
 			parts = append(parts, count(p.n, "instance")+" "+p.what)
-		default:
+		} else {
 			parts = append(parts, fmt.Sprintf("%d %s", p.n, p.what))
 		}
 	}
