@@ -16,11 +16,17 @@ func (n *Node) AgentPortIn(p Port) int {
 	for entry := range strings.FieldsSeq(n.Attributes[AttributeAgentPorts]) {
 		text, protocol, _ := strings.Cut(entry, "/")
 		listener, err := netip.ParseAddrPort(text)
-		if err != nil || p.UDP() != (protocol == PortUDP) || !p.Holds(int(listener.Port())) {
+		if err != nil {
+			continue
+		}
+		sameProtocol := p.UDP() == (protocol == PortUDP)
+		if !sameProtocol || !p.Holds(int(listener.Port())) {
 			continue
 		}
 		address := listener.Addr().String()
-		if listener.Addr().IsUnspecified() || p.IsPublic() || address == p.Address || address == n.PortAddress() {
+		onAllAddresses := listener.Addr().IsUnspecified() || p.IsPublic()
+		sameAddress := address == p.Address || address == n.PortAddress()
+		if onAllAddresses || sameAddress {
 			return int(listener.Port())
 		}
 	}

@@ -21,17 +21,25 @@ const maxAllowEntries = 64
 // Allows reports whether a caller may connect to a port that has this list. owner is the port's job.
 func (l AllowList) Allows(owner string, caller SlotName) bool {
 	own, callers := NamespaceOf(owner), NamespaceOf(caller.Job)
-	if caller.Job == owner || (l == nil && callers == own) {
+	if caller.Job == owner {
 		return true
+	}
+	if l == nil {
+		return callers == own
 	}
 	return slices.ContainsFunc(l, func(entry string) bool {
 		if entry == AllowOwnNamespace {
 			return callers == own
 		}
 		job, task := ResolveAllowEntry(owner, entry)
-		return entry == "*" || job == QualifiedName(callers, "*") ||
-			job == RootNamespace(callers).Qualify("*") ||
-			(job == caller.Job && (task == "" || task == caller.Task))
+		if entry == "*" {
+			return true
+		}
+		if job == QualifiedName(callers, "*") || job == RootNamespace(callers).Qualify("*") {
+			return true
+		}
+		coversTask := task == "" || task == caller.Task
+		return job == caller.Job && coversTask
 	})
 }
 
@@ -94,7 +102,10 @@ func validAllowEntry(entry string) bool {
 		return true
 	}
 	job, task, hasTask := strings.Cut(entry, "/")
-	return CheckQualifiedName(job) == nil && (!hasTask || CheckName(task) == nil)
+	if CheckQualifiedName(job) != nil {
+		return false
+	}
+	return !hasTask || CheckName(task) == nil
 }
 
 // SlotName identifies the caller of a port. A run that another job has launched has the name of that job.
@@ -108,9 +119,11 @@ func ParseSlotName(name string) (_ SlotName, ok bool) {
 	labels := strings.Split(name, ".")
 	slot, err := strconv.ParseUint(labels[0], 10, 32)
 	switch {
-	case err == nil && len(labels) == 3:
+	case err != nil:
+		return SlotName{}, false
+	case len(labels) == 3:
 		return SlotName{labels[2], labels[1], uint32(slot)}, true
-	case err == nil && len(labels) == 5 && labels[4] == "ns":
+	case len(labels) == 5 && labels[4] == "ns":
 		return SlotName{QualifiedName(labels[3], labels[2]), labels[1], uint32(slot)}, true
 	}
 	return SlotName{}, false

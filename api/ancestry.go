@@ -26,5 +26,9 @@ func (a Ancestry) ForkedAt(b Ancestry) time.Time {
 // Includes reports whether what a cluster wrote at some time is part of a's past. That covers an ancestor's writes up
 // to the restore, even those after the snapshot that was restored.
 func (a Ancestry) Includes(writer Ancestry, at time.Time) bool {
-	return a.Equal(writer) || (writer.ForkedAt(a).IsZero() && !at.After(a.ForkedAt(writer)))
+	if a.Equal(writer) {
+		return true
+	}
+	isAncestor := writer.ForkedAt(a).IsZero()
+	return isAncestor && !at.After(a.ForkedAt(writer))
 }

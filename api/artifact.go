@@ -130,23 +130,23 @@ func (t *Task) checkArtifactMount(a Artifact) error {
 			mounts = append(mounts, o.Destination)
 		}
 	}
+	if a.Destination == "" {
+		for _, m := range mounts {
+			if pathsOverlap(m, ArtifactsDirectory) {
+				return errorAt("", "artifacts are mounted in %s: choose another destination than %.80q",
+					ArtifactsDirectory, m)
+			}
+		}
+		return nil
+	}
 	switch {
-	case a.Destination == "":
 	case TraitsOf(t.Driver).Program:
 		return errorAt("destination", "the %s driver does not support destination: the artifact is in ${%s}", t.Driver,
 			ArtifactsVariable)
 	case slices.Contains(mounts, a.Destination):
 		return errorAt("destination", "something else is already mounted at %.80q", a.Destination)
-	default:
-		return checkDestination(a.Destination)
 	}
-	for _, m := range mounts {
-		if pathsOverlap(m, ArtifactsDirectory) {
-			return errorAt("", "artifacts are mounted in %s: choose another destination than %.80q",
-				ArtifactsDirectory, m)
-		}
-	}
-	return nil
+	return checkDestination(a.Destination)
 }
 
 // Check validates the artifact. The name and the cache key of a valid artifact are safe to use in paths. Errors never
@@ -174,7 +174,7 @@ func (a Artifact) Check() error {
 func (a Artifact) checkURL() error {
 	u, err := url.Parse(a.Source)
 	switch {
-	case err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Hostname() == "":
+	case err != nil || !isWebURL(u):
 		return errorAt("source", "source must be a local path, or a valid http:// or https:// URL")
 	case u.User != nil:
 		return errorAt("source", "source must not contain a login, which every reader of the job would see: download the file, and use its local path")

@@ -173,11 +173,19 @@ func (q *AuditQuery) Check() error {
 func (q *AuditQuery) Matches(e *AuditEntry) bool {
 	who := strings.TrimPrefix(strings.TrimPrefix(q.Who, "unix:"), "token:")
 	isObject := func(name string) bool { return strings.HasPrefix(name, q.Object) }
-	return (q.Who == "" || strings.HasPrefix(strings.TrimPrefix(e.Who, "token:")+"@", who+"@")) &&
-		(q.Action == "" || strings.HasPrefix(e.Action+".", q.Action+".")) &&
-		(q.Object == "" || slices.ContainsFunc(strings.Fields(e.Object), isObject)) &&
-		(q.Result == "" || q.Result == e.Result) &&
-		!e.At.Before(q.Since) && (q.Until.IsZero() || !e.At.After(q.Until))
+	switch {
+	case q.Who != "" && !strings.HasPrefix(strings.TrimPrefix(e.Who, "token:")+"@", who+"@"):
+		return false
+	case q.Action != "" && !strings.HasPrefix(e.Action+".", q.Action+"."):
+		return false
+	case q.Object != "" && !slices.ContainsFunc(strings.Fields(e.Object), isObject):
+		return false
+	case q.Result != "" && q.Result != e.Result:
+		return false
+	case e.At.Before(q.Since):
+		return false
+	}
+	return q.Until.IsZero() || !e.At.After(q.Until)
 }
 
 // AuditPage is the response to an AuditQuery.

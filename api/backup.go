@@ -99,8 +99,13 @@ func (l *BackupList) newestOfEach() (found []Backup) {
 		if own && b.Foreign {
 			continue
 		}
-		same := func(f Backup) bool { return f.Cluster == b.Cluster && (own || f.Ancestry.Equal(b.Ancestry)) }
-		if slices.ContainsFunc(seen, same) {
+		sameCopy := func(f Backup) bool {
+			if f.Cluster != b.Cluster {
+				return false
+			}
+			return own || f.Ancestry.Equal(b.Ancestry)
+		}
+		if slices.ContainsFunc(seen, sameCopy) {
 			continue
 		}
 		seen = append(seen, b)
@@ -118,5 +123,9 @@ const takeoverPeriod = 24 * time.Hour
 // outlives reports whether b's cluster is the real one, given the last backup of a copy that stopped writing earlier.
 func (b Backup) outlives(last Backup) bool {
 	forked := b.Ancestry.ForkedAt(last.Ancestry)
-	return forked.IsZero() || (!last.Verified.After(forked) && b.Verified.Sub(forked) >= takeoverPeriod)
+	if forked.IsZero() {
+		return true
+	}
+	otherWroteSince := last.Verified.After(forked)
+	return !otherWroteSince && b.Verified.Sub(forked) >= takeoverPeriod
 }

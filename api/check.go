@@ -232,8 +232,7 @@ func (c *Check) validateRequest() error {
 		return nil
 	}
 	switch {
-	case !strings.HasPrefix(c.Path, "/") || len(c.Path) > maxText || !printable(c.Path) ||
-		strings.ContainsAny(c.Path, " #"):
+	case !strings.HasPrefix(c.Path, "/") || !printableUpTo(c.Path, maxText) || strings.ContainsAny(c.Path, " #"):
 		return errorAt("path", "invalid path %.80q: use a path such as /health", c.Path)
 	case !isHTTPToken(c.Method):
 		return errorAt("method", "invalid HTTP method %.40q", c.Method)
@@ -243,7 +242,7 @@ func (c *Check) validateRequest() error {
 		switch {
 		case !isHTTPToken(name):
 			return errorAt("headers", "headers: invalid header name %.80q", name)
-		case len(value) > maxText || !printable(value):
+		case !printableUpTo(value, maxText):
 			return in("headers", errorAt(name, "%s must be at most %d bytes of printable text", name, maxText))
 		}
 	}
@@ -280,7 +279,8 @@ func (c *Check) validateTimes() error {
 //
 // For a task with an image check, they apply if the image has no HEALTHCHECK, and only to routed or exposed ports.
 func (t *Task) DefaultChecks(jobType JobType) (checks []Check) {
-	if (len(t.Checks) > 0 && !t.HasImageCheck()) || jobType.Completes() {
+	hasOwnChecks := len(t.Checks) > 0 && !t.HasImageCheck()
+	if hasOwnChecks || jobType.Completes() {
 		return nil
 	}
 	ports := t.tcpPorts()
@@ -288,7 +288,10 @@ func (t *Task) DefaultChecks(jobType JobType) (checks []Check) {
 		ports = slices.DeleteFunc(ports, func(p Port) bool { return !t.publishes(p.Label) })
 	}
 	for _, p := range ports {
-		if p.NoCheck || p.Count > 0 || len(checks) == MaxChecks {
+		if len(checks) == MaxChecks {
+			break
+		}
+		if p.NoCheck || p.Count > 0 {
 			continue
 		}
 		c := DefaultCheck(p.Label)

@@ -95,8 +95,11 @@ type Submission struct {
 func (s *Submission) UnmarshalJSON(b []byte) error {
 	type plain Submission // avoids infinite recursion
 	*s = Submission{}
-	if err := DecodeJSON(b, (*plain)(s)); err != nil || s.Job == nil || !s.Job.Type.Completes() {
+	if err := DecodeJSON(b, (*plain)(s)); err != nil {
 		return err
+	}
+	if s.Job == nil || !s.Job.Type.Completes() {
+		return nil
 	}
 	var given struct {
 		Job struct{ Tasks []struct{ Restart *struct{} } }
@@ -105,7 +108,10 @@ func (s *Submission) UnmarshalJSON(b []byte) error {
 		return err
 	}
 	for i, t := range s.Job.Tasks {
-		if t != nil && i < len(given.Job.Tasks) && given.Job.Tasks[i].Restart == nil {
+		if t == nil || i >= len(given.Job.Tasks) {
+			continue
+		}
+		if given.Job.Tasks[i].Restart == nil {
 			t.Restart = DefaultBatchRestart()
 		}
 	}

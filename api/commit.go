@@ -18,9 +18,12 @@ type Commit struct {
 
 // Check validates a submitted commit, which may be nil.
 func (c *Commit) Check() error {
+	if c == nil {
+		return nil
+	}
+	fullLength := len(c.Hash) == 40 || len(c.Hash) == 64 // SHA-1 or SHA-256
 	switch {
-	case c == nil:
-	case (len(c.Hash) != 40 && len(c.Hash) != 64) || strings.Trim(c.Hash, "0123456789abcdef") != "":
+	case !fullLength || strings.Trim(c.Hash, "0123456789abcdef") != "":
 		return Errorf(CodeInvalid, "invalid commit hash %.80q: use the output of 'git rev-parse HEAD'", c.Hash)
 	case len(c.Subject) > MaxCommitSubject || strings.ContainsFunc(c.Subject, unicode.IsControl):
 		return Errorf(CodeInvalid, "the commit's subject must be one line of at most %d bytes", MaxCommitSubject)

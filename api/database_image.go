@@ -52,7 +52,12 @@ func MarkDatabases(jobs []*Job, byImage map[*Task]bool) {
 	for _, j := range jobs {
 		for _, t := range j.Tasks {
 			own := func(variable string) bool { return servers[variable] == "" || servers[variable] == t.Image }
-			if certain(t) || (slices.ContainsFunc(t.databaseVariables(), own) && !apps[imageCode(t.Image)]) {
+			if certain(t) {
+				j.Databases = append(j.Databases, t.Name)
+				continue
+			}
+			hasServerVariable := slices.ContainsFunc(t.databaseVariables(), own)
+			if hasServerVariable && !apps[imageCode(t.Image)] {
 				j.Databases = append(j.Databases, t.Name)
 			}
 		}
@@ -84,7 +89,7 @@ type Downgrade struct {
 	Image   string // see DataImage
 }
 
-// Downgrades returns those that a revert from j to an earlier version would bring.
+// Downgrades returns the downgrades that a revert from j to an earlier version would cause.
 func (j *Job) Downgrades(earlier *Job) (found []Downgrade) {
 	for _, t := range earlier.Tasks {
 		now := j.successorOf(earlier, t)
@@ -93,7 +98,10 @@ func (j *Job) Downgrades(earlier *Job) (found []Downgrade) {
 			name = now.Name
 		}
 		isDatabase := slices.Contains(j.Databases, name) || slices.Contains(earlier.Databases, t.Name)
-		if !isDatabase || !t.KeepsData() || (now != nil && SameImage(now.Image, t.Image)) {
+		if !isDatabase || !t.KeepsData() {
+			continue
+		}
+		if now != nil && SameImage(now.Image, t.Image) {
 			continue
 		}
 		if had, ran := j.DataImages[name]; ran && !SameImage(had.Image, t.Image) {

@@ -89,7 +89,11 @@ func (d *DeviceRequest) Choose(left []int16, chosen []int) []int {
 	for range d.Count {
 		best := -1
 		for i, l := range left {
-			if int(l) >= d.Share && (best < 0 || l < left[best]) && !slices.Contains(chosen[from:], i) {
+			if int(l) < d.Share {
+				continue
+			}
+			fullestSoFar := best < 0 || l < left[best]
+			if fullestSoFar && !slices.Contains(chosen[from:], i) {
 				best = i
 			}
 		}
@@ -134,13 +138,13 @@ func (n *Node) CheckDeviceClaims(requests []DeviceRequest, claims []DeviceClaim,
 func (n *Node) checkDeviceClaim(d *DeviceRequest, claims []DeviceClaim, left func(id string) int) string {
 	group := -1
 	for _, c := range claims {
-		if c.Type != d.Type || c.Share != d.Share || c.Share < 1 || c.Share > WholeDevice {
+		asRequested := c.Type == d.Type && c.Share == d.Share
+		if !asRequested || !inRange(c.Share, 1, WholeDevice) {
 			return fmt.Sprintf("assigned share (%d/1000 %s) does not match the requested share (%d/1000 %s)", c.Share,
 				c.Type, d.Share, d.Type)
 		}
 		at := slices.IndexFunc(n.Devices, func(g DeviceGroup) bool {
-			return g.Type == c.Type &&
-				slices.Contains(g.IDs, c.ID)
+			return g.Type == c.Type && slices.Contains(g.IDs, c.ID)
 		})
 		switch {
 		case at < 0:

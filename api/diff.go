@@ -78,8 +78,8 @@ func (d differ) block(block, name string, a, b reflect.Value) *Diff {
 	case !b.IsValid():
 		out.Kind = DiffRemoved
 	}
-	if t := present.Type(); t == reflect.TypeFor[Task]() || t == reflect.TypeFor[TaskPart]() ||
-		t == reflect.TypeFor[Release]() {
+	switch present.Type() {
+	case reflect.TypeFor[Task](), reflect.TypeFor[TaskPart](), reflect.TypeFor[Release]():
 		d = differ{secrets: secretsOf(a, b)}
 	}
 	for i := range present.NumField() {
@@ -198,7 +198,8 @@ func (d differ) pairs(field, name string, a, b reflect.Value) *Diff {
 	for _, k := range slices.Compact(keys) {
 		old, new := x[k], y[k]
 		differs := old != new
-		if (field == "Env" && d.secrets[k]) || field == "SensitiveValues" {
+		sensitiveVariable := field == "Env" && d.secrets[k]
+		if sensitiveVariable || field == "SensitiveValues" {
 			old, new = redact(old), redact(new)
 		}
 		d.value(out, k, old, new, differs)
@@ -207,10 +208,13 @@ func (d differ) pairs(field, name string, a, b reflect.Value) *Diff {
 }
 
 func isSensitiveTemplate(v reflect.Value) bool {
-	if v.IsValid() && v.Type() == reflect.TypeFor[SecretFile]() {
+	if !v.IsValid() {
+		return false
+	}
+	if v.Type() == reflect.TypeFor[SecretFile]() {
 		return true
 	}
-	return v.IsValid() && v.Type() == reflect.TypeFor[Template]() && v.Interface().(Template).Sensitive
+	return v.Type() == reflect.TypeFor[Template]() && v.Interface().(Template).Sensitive
 }
 
 func redact(s string) string {
@@ -289,8 +293,12 @@ func isHeaderField(t reflect.Type, field string) bool {
 		return field == "Host" || field == "Path"
 	case reflect.TypeFor[Expose]():
 		return field == "Listen"
+	case reflect.TypeFor[TaskPart]():
+		if field == "Kind" {
+			return true
+		}
 	}
-	return (labelField(t) == field && field != "") || (t == reflect.TypeFor[TaskPart]() && field == "Kind")
+	return field != "" && field == labelField(t)
 }
 
 // labelField returns the name of the field that holds the block's label, or "" if the block has no label.
@@ -502,13 +510,23 @@ func fieldName(name string) string {
 	var b strings.Builder
 	runes := []rune(strings.ReplaceAll(name, "IPv6", "Ipv6"))
 	for i, r := range runes {
-		if unicode.IsUpper(r) && i > 0 && (unicode.IsLower(runes[i-1]) || (i+1 < len(runes) &&
-			unicode.IsLower(runes[i+1]))) {
+		if i > 0 && startsWord(runes, i) {
 			b.WriteByte('_')
 		}
 		b.WriteRune(unicode.ToLower(r))
 	}
 	return b.String()
+}
+
+// startsWord reports whether a new word begins at position i of a Go name, as "Port" does in "HTTPPort". i must not be
+// 0.
+func startsWord(name []rune, i int) bool {
+	if !unicode.IsUpper(name[i]) {
+		return false
+	}
+	afterLowercase := unicode.IsLower(name[i-1])
+	beforeLowercase := i+1 < len(name) && unicode.IsLower(name[i+1])
+	return afterLowercase || beforeLowercase
 }
 
 // singular converts a list name to the corresponding block name. For example, "constraints" becomes "constraint" and
@@ -542,5 +560,8 @@ func firstValid(a, b reflect.Value) reflect.Value {
 }
 
 func isStruct(t reflect.Type) bool {
-	return t.Kind() == reflect.Struct || (t.Kind() == reflect.Pointer && t.Elem().Kind() == reflect.Struct)
+	if t.Kind() == reflect.Pointer {
+		return t.Elem().Kind() == reflect.Struct
+	}
+	return t.Kind() == reflect.Struct
 }

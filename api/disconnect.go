@@ -65,7 +65,7 @@ func (d Disconnect) validate() error {
 	switch {
 	case d.IsZero():
 		return nil
-	case d.LostAfter < 0 || (d.LostAfter > 0 && d.LostAfter < time.Second) || d.LostAfter > MaxLostAfter:
+	case d.LostAfter != 0 && !inRange(d.LostAfter, time.Second, MaxLostAfter):
 		return errorAt("lost_after", "lost_after must be between 1s and 1 year, got %s; remove it to replace instances as soon as their node goes down", brief.Duration(d.LostAfter))
 	case !slices.Contains(ReconcileModes(), d.Reconcile):
 		return notOneOf("reconcile", d.Reconcile, ReconcileModes()...)
@@ -77,7 +77,7 @@ func (d Disconnect) validate() error {
 	case !d.Replace && d.Reconcile != ReconcileOriginal:
 		return errorAt("reconcile",
 			"reconcile is not allowed with replace = false: there is no replacement to reconcile with")
-	case d.StopOnClientAfter != 0 && (d.StopOnClientAfter < MinStopOnClientAfter || d.StopOnClientAfter > MaxLostAfter):
+	case d.StopOnClientAfter != 0 && !inRange(d.StopOnClientAfter, MinStopOnClientAfter, MaxLostAfter):
 		return outOfRange("stop_on_client_after", MinStopOnClientAfter, MaxLostAfter, d.StopOnClientAfter)
 	case d.Tolerated() && d.StopOnClientAfter >= d.LostAfter:
 		return errorAt("stop_on_client_after", "stop_on_client_after must be less than lost_after (%s), got %s: otherwise, an instance could still be running when its replacement starts", brief.Duration(d.LostAfter),

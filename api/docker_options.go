@@ -41,7 +41,9 @@ type DeviceFile struct{ Path, Destination, Permissions string }
 func ParseDeviceFile(entry string) (d DeviceFile, ok bool) {
 	parts := strings.Split(entry, ":")
 	d = DeviceFile{Path: parts[0], Permissions: "rwm"}
-	if last := parts[len(parts)-1]; len(parts) > 1 && last != "" && strings.Trim(last, "rwm") == "" {
+	last := parts[len(parts)-1]
+	isPermissions := last != "" && strings.Trim(last, "rwm") == ""
+	if len(parts) > 1 && isPermissions {
 		d.Permissions = last
 		parts = parts[:len(parts)-1]
 	}
@@ -70,8 +72,8 @@ func hasDockerForm(option, entry string) (form string, ok bool) {
 	switch option {
 	case "network_mode":
 		task, shares := strings.CutPrefix(entry, modeTask)
-		return `"host", "none" or "task:NAME"`, entry == ModeHost || entry == ModeNone ||
-			(shares && CheckName(task) == nil)
+		namesTask := shares && CheckName(task) == nil
+		return `"host", "none" or "task:NAME"`, entry == ModeHost || entry == ModeNone || namesTask
 	case "pid_mode", "userns_mode", "uts_mode":
 		return oneOf(ModeHost)
 	case "cgroupns_mode":
@@ -90,8 +92,7 @@ func hasDockerForm(option, entry string) (form string, ok bool) {
 		return "single words", entry != "" && !strings.ContainsFunc(entry, unicode.IsSpace)
 	case "host_paths":
 		parts := strings.Split(entry, ":")
-		return "/path:/destination[:options]",
-			(len(parts) == 2 || len(parts) == 3) && path.IsAbs(parts[0]) && path.IsAbs(parts[1])
+		return "/path:/destination[:options]", inRange(len(parts), 2, 3) && path.IsAbs(parts[0]) && path.IsAbs(parts[1])
 	case "pids_limit":
 		return "a positive number, or -1 for no limit", entry == "-1" || entry[0] != '-'
 	case "security_opt":

@@ -159,7 +159,7 @@ func (n *Node) Evicts(t JobType) bool {
 
 // Drains reports whether the drain applies to jobs of type t.
 func (d *Drain) Drains(t JobType) bool {
-	return !d.IgnoreSystem || (t != JobSystem && t != JobSysbatch)
+	return !d.IgnoreSystem || !t.EveryNode()
 }
 
 // AwaitsReboot reports whether the node's drain ends when its machine next boots.
@@ -168,11 +168,15 @@ func (n *Node) AwaitsReboot() bool { return n.Drain != nil && n.Drain.Reboot }
 // KeepsForReboot reports whether the drain leaves the task's instances on the node, because they can't run anywhere
 // else and the node will be back soon. j is the version that the instances run.
 func (n *Node) KeepsForReboot(j *Job, task string) bool {
-	if !n.AwaitsReboot() || j == nil || j.Type != JobService || j.Task(task) == nil {
+	if !n.AwaitsReboot() || j == nil {
+		return false
+	}
+	if j.Type != JobService || j.Task(task) == nil {
 		return false
 	}
 	return slices.ContainsFunc(j.Tasks, func(t *Task) bool {
-		return (t.Name == task || j.Together) && len(j.BoundVolumes(t))+len(j.BoundHostPaths(t, n)) > 0
+		onSameNode := t.Name == task || j.Together
+		return onSameNode && len(j.BoundVolumes(t))+len(j.BoundHostPaths(t, n)) > 0
 	})
 }
 

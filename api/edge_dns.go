@@ -73,7 +73,8 @@ func (n *Node) PublicEdge() bool { return n.Edge != nil && !n.Edge.Local }
 func (n *Node) PublicAddresses() (addresses []netip.Addr) {
 	for text := range strings.FieldsSeq(n.Attributes[AttributePublicAddresses]) {
 		a, _ := netip.ParseAddr(text)
-		if a.IsGlobalUnicast() && a.Zone() == "" && len(addresses) < MaxPublicAddresses {
+		routable := a.IsGlobalUnicast() && a.Zone() == ""
+		if routable && len(addresses) < MaxPublicAddresses {
 			addresses = append(addresses, a.Unmap())
 		}
 	}

@@ -35,12 +35,16 @@ type CopyRequest struct {
 const maxCopyPath = 4096
 
 func (r *ExecRequest) checkBuiltIn() error {
+	runsCommand := len(r.Command) > 0 || r.Fresh || r.TTY
+	portAndCopy := r.Port != 0 && r.Copy != nil
 	switch {
-	case len(r.Command) > 0 || r.Fresh || r.TTY || (r.Port != 0 && r.Copy != nil):
+	case runsCommand || portAndCopy:
 		return Errorf(CodeInvalid, "Port and Copy cannot be combined with each other, or with Command, Fresh or TTY")
 	case r.User != "":
 		return Errorf(CodeInvalid, "User is only allowed with Command")
-	case r.Copy != nil && (r.Copy.Path == "" || len(r.Copy.Path) > maxCopyPath || !printable(r.Copy.Path)):
+	case r.Copy == nil:
+		return nil
+	case r.Copy.Path == "" || !printableUpTo(r.Copy.Path, maxCopyPath):
 		return Errorf(CodeInvalid, "invalid path %.80q: specify a file or directory, such as /data", r.Copy.Path)
 	}
 	return nil
@@ -60,7 +64,8 @@ func (r *ExecRequest) Check() error {
 	if r.AsArgs && !r.Fresh {
 		return Errorf(CodeInvalid, "AsArgs is only allowed with Fresh")
 	}
-	if !r.AsArgs && (len(r.Command) == 0 || r.Command[0] == "") {
+	hasProgram := len(r.Command) > 0 && r.Command[0] != ""
+	if !r.AsArgs && !hasProgram {
 		return Errorf(CodeInvalid, "command is required: specify a program to run, such as sh")
 	}
 	if r.Fresh && r.Part != "" {

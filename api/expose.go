@@ -77,10 +77,11 @@ func (e *Expose) validate(t *Task) error {
 func (e *Expose) validateNumber(t *Task) error {
 	port, _ := t.Port(e.Port)
 	n := e.Listen
+	webPort := n == 80 || n == 443
 	switch {
 	case n < 1 || n > 65535:
 		return errorAt("", "port must be between 1 and 65535, got %d", n)
-	case (n == 80 || n == 443) && !port.UDP():
+	case webPort && !port.UDP():
 		return errorAt("", "edge nodes use port %d for routes: use a route block, or choose another port", n)
 	case n >= firstAgentPort && n <= lastAgentPort:
 		return errorAt("", "ports %d to %d are reserved for Cube: choose another port", firstAgentPort, lastAgentPort)

@@ -38,9 +38,15 @@ func (g *Grant) Expired(now time.Time) bool { return !g.Expires.IsZero() && !now
 
 // Allows reports whether the grant includes capability c in the given namespace, which may be AllNamespaces.
 func (g *Grant) Allows(c Capability, namespace string) bool {
+	if !g.Role.Has(c) {
+		return false
+	}
+	if g.Namespace == AllNamespaces {
+		return true
+	}
 	// A task can be limited to a preview.
 	within := g.Namespace == string(RootNamespace(namespace)) || g.Namespace == namespace
-	return g.Role.Has(c) && (g.Namespace == AllNamespaces || (within && !c.ClusterWide()))
+	return within && !c.ClusterWide()
 }
 
 // Summary returns a phrase such as "viewer in namespace shop".
@@ -127,7 +133,9 @@ func (r *RevokeRequest) Check() error {
 
 // Selects reports whether the role and namespace of g match the request.
 func (r *RevokeRequest) Selects(g Grant) bool {
-	return (r.Role == "" || r.Role == g.Role) && (r.Namespace == "" || r.Namespace == cmp.Or(g.Namespace, "*"))
+	selectsRole := r.Role == "" || r.Role == g.Role
+	selectsNamespace := r.Namespace == "" || r.Namespace == cmp.Or(g.Namespace, "*")
+	return selectsRole && selectsNamespace
 }
 
 // Revocation is the response to a RevokeRequest.
@@ -211,7 +219,8 @@ func (p *Permissions) MayGrant(g Grant) error {
 		return err
 	}
 	for _, own := range p.Grants {
-		if own.Allows(CapAccess, AllNamespaces) && !own.Expires.IsZero() && !g.Expired(own.Expires) {
+		temporaryAdmin := own.Allows(CapAccess, AllNamespaces) && !own.Expires.IsZero()
+		if temporaryAdmin && !g.Expired(own.Expires) {
 			return Errorf(CodeForbidden, "%s is an administrator until %s and cannot grant a role beyond that time: use a shorter -for", p.Who, own.Expires.Format(time.RFC3339))
 		}
 	}

@@ -44,7 +44,11 @@ func (t *Task) WrittenHostPaths() (paths []HostPath) {
 			destination, options, _ := strings.Cut(rest, ":")
 			source = path.Clean(source)
 			known := slices.ContainsFunc(paths, func(p HostPath) bool { return p.Source == source })
-			if !known && !slices.Contains(strings.Split(options, ","), "ro") && mayHaveData(source) {
+			if known {
+				continue
+			}
+			readOnly := slices.Contains(strings.Split(options, ","), "ro")
+			if !readOnly && mayHaveData(source) {
 				paths = append(paths, HostPath{source, path.Clean(destination)})
 			}
 		}
@@ -71,9 +75,9 @@ func (n *Node) KeepsFilesAt(hostPath string) bool {
 	return !slices.Contains(n.SpecialFiles, hostPath) && !slices.ContainsFunc(n.SharedDirectories, shared)
 }
 
-// BoundHostPaths is like BoundVolumes for host paths. With a node, it only returns those that bind a slot to that.
+// BoundHostPaths is like BoundVolumes for host paths. If n is not nil, it only returns those that bind a slot to n.
 func (j *Job) BoundHostPaths(t *Task, n *Node) []HostPath {
-	if j.Type.EveryNode() || (j.OneOff != nil && j.OneOff.NoBindings) {
+	if !j.usesBindings() {
 		return nil
 	}
 	noData := func(p HostPath) bool { return n != nil && !n.KeepsFilesAt(p.Source) }
@@ -96,8 +100,11 @@ func (j *Job) HostBindingsOf(t *Task, candidates []HostBinding) (own []HostBindi
 		i := slices.IndexFunc(candidates, func(b HostBinding) bool { return b.Source == p.Source && b.Task == t.Name })
 		if i < 0 {
 			i = slices.IndexFunc(candidates, func(b HostBinding) bool {
+				if b.Source != p.Source {
+					return false
+				}
 				writer := j.Task(b.Task)
-				return b.Source == p.Source && (writer == nil || len(writer.UseOf(b.Source).Mounts) == 0)
+				return writer == nil || len(writer.UseOf(b.Source).Mounts) == 0
 			})
 		}
 		if i >= 0 {

@@ -53,7 +53,9 @@ func ParseImageRef(image string) (ImageRef, error) {
 	name, digest, pinned := strings.Cut(strings.TrimPrefix(image, ClusterImagePrefix), "@")
 	name, tag, tagged := strings.Cut(name, ":")
 	r.Name, r.Tag, r.Digest = name, tag, digest
-	if (tagged && tag == "") || (pinned && digest == "") {
+	emptyTag := tagged && tag == ""
+	emptyDigest := pinned && digest == ""
+	if emptyTag || emptyDigest {
 		return r, invalidImageName(image)
 	}
 	if !tagged && !pinned {

@@ -25,10 +25,11 @@ const (
 )
 
 func checkPull(pull string) error {
-	if pull != "" && pull != PullAlways && pull != PullMissing && pull != PullNever {
-		return notOneOf("pull", pull, PullAlways, PullMissing, PullNever)
+	switch pull {
+	case "", PullAlways, PullMissing, PullNever:
+		return nil
 	}
-	return nil
+	return notOneOf("pull", pull, PullAlways, PullMissing, PullNever)
 }
 
 // Check validates the policy.
@@ -54,7 +55,10 @@ func SplitPin(image string) (tag, digest string) {
 // images. If a job's submitter lacks CapHost, the servers have checked that its namespace may have such an image.
 func IsPinned(image string) bool {
 	tag, pin := SplitPin(image)
-	return tag != "" && (CheckDigest(pin) == nil || IsLocalPin(pin))
+	if tag == "" {
+		return false
+	}
+	return CheckDigest(pin) == nil || IsLocalPin(pin)
 }
 
 // NodeImages returns the task's images that nothing pins. With CapHost, each is whatever its node has under the name.

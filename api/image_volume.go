@@ -103,7 +103,8 @@ func (r *VolumeRequest) Contains(p string) bool {
 
 // NestsWith reports whether the mount is a writable directory above or below a path in the container.
 func (r *VolumeRequest) NestsWith(p string) bool {
-	if r.Reads() || (r.Seed != nil && r.Seed.File != "") {
+	singleFile := r.Seed != nil && r.Seed.File != ""
+	if r.Reads() || singleFile {
 		return false
 	}
 	return r.Contains(p) || strings.HasPrefix(r.Destination, p+"/")

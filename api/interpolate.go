@@ -15,13 +15,20 @@ func RuntimeRoots() []string { return []string{"node", "attr", "meta", "CUBE_"} 
 // IsRuntimeName reports whether name is a variable or secret that only the client can resolve.
 func IsRuntimeName(name string) bool {
 	for _, r := range RuntimeRoots() {
-		if (name == r && r != "CUBE_") || strings.HasPrefix(name, r+".") ||
-			(r == "CUBE_" && strings.HasPrefix(name, r)) {
+		if isUnderRoot(name, r) {
 			return true
 		}
 	}
 	_, secret := ParseSecretReference(name)
 	return secret
+}
+
+// isUnderRoot reports whether a variable belongs to one of the RuntimeRoots.
+func isUnderRoot(name, root string) bool {
+	if root == "CUBE_" { // This one is a plain prefix, without a dot after it.
+		return strings.HasPrefix(name, root)
+	}
+	return name == root || strings.HasPrefix(name, root+".")
 }
 
 // Interpolate expands runtime variables of the form ${name} in s, resolving them with the lookup function. Names that

@@ -132,7 +132,8 @@ func (j *Job) NetworkNames() (claimed NetworkNames) {
 
 // JoinDefaultNetwork adds DefaultJobNetwork to one of the job's tasks if that needs a network and has none.
 func (j *Job) JoinDefaultNetwork(t *Task) {
-	if j.Together && t.JoinsNetworks() && len(t.Networks) == 0 {
+	needsNetwork := j.Together && t.JoinsNetworks()
+	if needsNetwork && len(t.Networks) == 0 {
 		t.Networks = []JobNetwork{{Name: DefaultJobNetwork}}
 	}
 }
@@ -180,7 +181,9 @@ func (t *Task) validateOnOneNode() error {
 	if t.Disconnect.Tolerated() && t.Disconnect.Replace {
 		return errorAt("disconnect", "a job that runs together can't replace one disconnected task: set replace = false")
 	}
-	if t.Count <= 1 && t.Scale == nil && t.Update.Canary == 0 && t.Update.Order != OrderStartFirst {
+	several := t.Count > 1 || t.Scale != nil
+	overlapInUpdates := t.Update.Canary != 0 || t.Update.Order == OrderStartFirst
+	if !several && !overlapInUpdates {
 		return nil
 	}
 	for _, v := range t.Mounts() {
@@ -298,8 +301,9 @@ func (n JobNetwork) checkSubnets() error {
 	for _, text := range n.Subnets {
 		subnet, _ := netip.ParsePrefix(text)
 		first := subnet.Addr()
+		routable := first.IsGlobalUnicast() && !first.Is4In6()
 		switch {
-		case !first.IsGlobalUnicast() || first.Is4In6() || subnet.Bits() < 8 || subnet.Bits() > first.BitLen()-2:
+		case !routable || !inRange(subnet.Bits(), 8, first.BitLen()-2):
 			return errorAt("subnets", "invalid subnet %.80q: use a network such as 10.42.0.0/24", text)
 		case versions[first.Is4()]:
 			return errorAt("subnets", "subnets can have one IPv4 and one IPv6 network")

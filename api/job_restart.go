@@ -166,7 +166,11 @@ func (j *Job) CheckRestart(r RestartRequest) ([]int, error) {
 		return nil, Errorf(CodeInvalid, "job %.80q has %d tasks: specify a task, such as %s/%s", j.Name, len(names),
 			j.Name, names[0])
 	}
-	if !slices.ContainsFunc(j.Tasks, func(o *Task) bool { return (t == nil || o == t) && j.Slots(o) > 0 }) {
+	wouldRestart := func(o *Task) bool {
+		selected := t == nil || o == t
+		return selected && j.Slots(o) > 0
+	}
+	if !slices.ContainsFunc(j.Tasks, wouldRestart) {
 		return nil, Errorf(CodeConflict, "job %.80q has no instances to restart: count is 0", j.Name)
 	}
 	slots := slices.Clone(r.Instances)

@@ -56,7 +56,11 @@ func (s *JobSummary) DeriveStatus(j *Job, live int, e *Evaluation) string {
 		return x.Wanted > x.Placed+x.Waiting
 	})
 	status := s.activeStatus(unplaced)
-	if status == JobPending && !unplaced && s.Counts.Running+s.Counts.Complete > 0 && j.IsArray() {
+	if status != JobPending || unplaced {
+		return status
+	}
+	started := s.Counts.Running+s.Counts.Complete > 0
+	if started && j.IsArray() {
 		return JobRunning
 	}
 	return status
@@ -78,13 +82,16 @@ func (j *Job) IsArray() bool {
 // endedStatus returns the status of a job that has done all that it will do, or "" for any other.
 func (s *JobSummary) endedStatus(j *Job, live int, open bool) string {
 	c := &s.Counts
+	allComplete := c.Complete == s.Desired
+	idle := live == 0 && !open
 	switch {
-	case j.Type.Completes() && c.Complete == s.Desired &&
-		(s.Desired > 0 || (live == 0 && !open)): // a job with a count of 0 is also complete
+	case j.Type.Completes() && allComplete && (s.Desired > 0 || idle): // A job with a count of 0 is also complete.
 		return JobComplete
-	case j.Type == JobService && c.Complete > 0 && c.Complete == s.Desired && live == 0:
+	case j.Type == JobService && allComplete && c.Complete > 0 && live == 0:
 		return JobComplete
-	case c.Failed > 0 && j.Type.Completes() && live == 0 && !open, j.Run.FinishIndex != 0:
+	case j.Run.FinishIndex != 0:
+		return JobFailed
+	case j.Type.Completes() && c.Failed > 0 && idle:
 		// The job is not considered failed until it has no live instances and no open evaluation. Before that, failed
 		// instances may still be rescheduled.
 		return JobFailed
@@ -98,8 +105,9 @@ func (s *JobSummary) activeStatus(unplaced bool) string {
 	c := &s.Counts
 	broken := c.Failed+c.Lost+c.Unknown-s.Answering+s.Failing+s.Unhealthy > 0
 	notStarted := c.Queued+c.Pending+c.Preparing > 0
+	nothingWorks := s.Healthy == 0 && (c.Complete == 0 || s.Type == JobService)
 	switch {
-	case broken && s.Healthy == 0 && (c.Complete == 0 || s.Type == JobService):
+	case broken && nothingWorks:
 		return JobUnhealthy
 	case broken:
 		return JobDegraded

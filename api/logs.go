@@ -41,7 +41,12 @@ type LogRuns struct {
 }
 
 // Contains reports whether r includes the given run.
-func (r *LogRuns) Contains(run uint64) bool { return r == nil || (r.From <= run && run < r.Before) }
+func (r *LogRuns) Contains(run uint64) bool {
+	if r == nil {
+		return true
+	}
+	return r.From <= run && run < r.Before
+}
 
 // MaxLogLine is the maximum length of a log line in bytes. Longer lines are split so that output with no newlines
 // cannot exhaust the reader's memory.

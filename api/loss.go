@@ -83,8 +83,14 @@ type Consent struct {
 
 // CoversLoss reports whether the user has accepted the loss. A volume's name may have its namespace in front.
 func (c Consent) CoversLoss(l *Loss) bool {
-	return l.Kind != LossSecondWriter && l.Name != "" && slices.ContainsFunc(c.Loss, func(name string) bool {
-		return name == l.Name || (l.Data.Volume != "" && ShortName(name) == l.Name)
+	if l.Kind == LossSecondWriter || l.Name == "" {
+		return false
+	}
+	return slices.ContainsFunc(c.Loss, func(name string) bool {
+		if name == l.Name {
+			return true
+		}
+		return l.Data.Volume != "" && ShortName(name) == l.Name
 	})
 }
 

@@ -74,7 +74,9 @@ func NamespaceFlag(namespace string) string {
 // CanonicalName removes the optional prefix from a name in the default namespace. Malformed names such as
 // "default:shop:web" are returned unchanged, so canonicalizing a name never changes its namespace.
 func CanonicalName(name string) string {
-	if rest, ok := strings.CutPrefix(name, DefaultNamespace+":"); ok && rest != "" && !strings.Contains(rest, ":") {
+	rest, prefixed := strings.CutPrefix(name, DefaultNamespace+":")
+	wellFormed := rest != "" && !strings.Contains(rest, ":")
+	if prefixed && wellFormed {
 		return rest
 	}
 	return name

@@ -20,12 +20,7 @@ type Network struct {
 // Complete validates the settings and removes a default range, so that equal settings compare as equal.
 func (n *Network) Complete() error {
 	r := n.Prefix()
-	usable := r.Addr().Is4() && r.Addr().IsPrivate() && AddressAt(r, PrefixSize(r)-1).IsPrivate()
-	for _, text := range []string{DefaultNetworkRange, "100.64.0.0/10"} {
-		p := netip.MustParsePrefix(text)
-		usable = usable || (p.Contains(r.Addr()) && p.Bits() <= r.Bits())
-	}
-	if !usable || r != r.Masked() || r.Bits() > 16 {
+	if !isPrivateRange(r) || r != r.Masked() || r.Bits() > 16 {
 		return Errorf(CodeInvalid,
 			"range %s must be a private IPv4 network between /8 and /16, such as 10.200.0.0/15", r)
 	}
@@ -33,6 +28,18 @@ func (n *Network) Complete() error {
 		n.Range = netip.Prefix{}
 	}
 	return nil
+}
+
+// isPrivateRange reports whether r lies in a private IPv4 network, in the default range, or in the range for
+// carrier-grade NAT.
+func isPrivateRange(r netip.Prefix) bool {
+	for _, text := range []string{DefaultNetworkRange, "100.64.0.0/10"} {
+		p := netip.MustParsePrefix(text)
+		if p.Contains(r.Addr()) && p.Bits() <= r.Bits() {
+			return true
+		}
+	}
+	return r.Addr().Is4() && r.Addr().IsPrivate() && AddressAt(r, PrefixSize(r)-1).IsPrivate()
 }
 
 // Prefix returns the whole range.

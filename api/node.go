@@ -203,11 +203,12 @@ func (n *Node) Changes(old *Node) Reason {
 		add(reason.DevicesChanged.New(deviceCount(n.Devices), deviceCount(old.Devices)))
 	}
 	for _, name := range slices.Sorted(maps.Keys(n.Drivers)) {
-		switch was, is := old.Drivers[name].Healthy, n.Drivers[name].Healthy; {
+		was, is := old.Drivers[name].Healthy, n.Drivers[name].Healthy
+		newFault := n.Drivers[name].Fault != "" && !old.Unhealthy() // EventFault reports this.
+		switch {
 		case is && !was:
 			add(reason.DriverHealthy.New(name))
-		case n.Drivers[name].Fault != "" && !old.Unhealthy(): // EventFault reports this.
-		case was && !is:
+		case was && !is && !newFault:
 			add(reason.DriverUnhealthy.New(name, n.Drivers[name].Reason))
 		}
 	}
@@ -328,17 +329,19 @@ func (n *Node) Attribute(name string) (value string, ok bool) {
 // CheckAttribute validates the name of a node attribute.
 func CheckAttribute(name string) error {
 	root, key, dotted := strings.Cut(name, ".")
-	if len(name) > maxKey || !printable(name) || (dotted && key == "") {
+	emptyKey := dotted && key == ""
+	if emptyKey || !printableUpTo(name, maxKey) {
 		return fmt.Errorf("invalid attribute %.80q: use a name such as node.name, attr.KEY or meta.KEY", name)
 	}
+	nodeKeys := []string{"id", "name", "datacenter", "address"}
 	switch {
-	case !dotted && (name == "id" || name == "name" || name == "datacenter" || name == "address"):
+	case !dotted && slices.Contains(nodeKeys, name):
 		return fmt.Errorf("unknown attribute %q; did you mean node.%s?", name, name)
 	case !dotted:
 		return fmt.Errorf("unknown attribute %.80q; did you mean meta.%.80s?", name, name)
 	case root == "attr" || root == "meta":
 		return nil
-	case root == "node" && slices.Contains([]string{"id", "name", "datacenter", "address"}, key):
+	case root == "node" && slices.Contains(nodeKeys, key):
 		return nil
 	case root == "device":
 		return fmt.Errorf("%.80q is a device attribute, which belongs in resources { device \"type\" { constraint { ... } } }", name)

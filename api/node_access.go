@@ -161,7 +161,8 @@ func (a *NodeAccess) AllowsImage(namespace string, noHost bool, image string) bo
 	host, path, _ := strings.Cut(ImageRepository(image), "/")
 	// Docker shortens docker.io/example.com/app to example.com/app, and then pulls from that host.
 	user, _, _ := strings.Cut(path, "/")
-	if host == "docker.io" && (strings.Contains(user, ".") || user == "localhost") {
+	looksLikeHost := strings.Contains(user, ".") || user == "localhost"
+	if host == "docker.io" && looksLikeHost {
 		return false
 	}
 	return host == "" || r.Prefix != "" || isPublicRegistry(host)

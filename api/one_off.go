@@ -69,7 +69,7 @@ func (j *Job) CheckConsole(r *ConsoleRequest) (*Task, error) {
 			t.Driver)
 	case r.Instance < 0 || r.Instance >= MaxTaskInstances:
 		return nil, Errorf(CodeInvalid, "%w", outOfRange("instance", 0, MaxTaskInstances-1, r.Instance))
-	case r.Memory != 0 && (r.Memory < minConsoleMemory || r.Memory > maxResource):
+	case r.Memory != 0 && !inRange(r.Memory, minConsoleMemory, maxResource):
 		return nil, Errorf(CodeInvalid, "memory must be between %s and %s", FormatMiB(minConsoleMemory),
 			FormatMiB(maxResource))
 	}
@@ -155,7 +155,7 @@ func (t *Task) oneOffTask() *Task {
 	c.StableAddress = t.StableAddress
 	// The environment may refer to the ports. Their static numbers are taken by the task's instances.
 	for _, p := range t.Ports {
-		if NetworkModeOf(t.Config) == ModeHost { // There, a port has no number but the node's.
+		if NetworkModeOf(t.Config) == ModeHost { // On the host network, a port only has its number on the node.
 			p.To, p.Static = 0, 0
 		}
 		c.Ports = append(c.Ports, Port{Label: p.Label, To: cmp.Or(p.To, p.Static), Protocol: p.Protocol,

@@ -161,45 +161,50 @@ func (p *Parameterized) canonicalize() {
 }
 
 func (j *Job) validateParameterized() error {
-	p := j.Parameterized
-	if p == nil {
-		return j.validatePayloadFiles()
+	if j.Parameterized != nil {
+		if err := j.Parameterized.validate(j); err != nil {
+			return in("parameterized", err)
+		}
 	}
-	var err error
+	return j.validatePayloadFiles()
+}
+
+func (p *Parameterized) validate(j *Job) error {
 	switch {
 	case j.Periodic != nil:
-		err = errorAt("",
+		return errorAt("",
 			"a job cannot be both parameterized and periodic. 'cube task dispatch' also works for periodic jobs")
 	case !j.Type.Completes():
-		err = errorAt("", "parameterized is only allowed in batch and sysbatch jobs: a %s job runs until it is stopped",
+		return errorAt("", "parameterized is only allowed in batch and sysbatch jobs: a %s job runs until it is stopped",
 			j.Type)
 	case len(ShortName(j.Name)) > maxParameterizedName:
-		err = errorAt("",
+		return errorAt("",
 			"the name of a parameterized job must be at most %d characters: each dispatch adds a suffix",
 			maxParameterizedName)
 	case !slices.Contains([]string{PayloadOptional, PayloadRequired, PayloadForbidden}, p.Payload):
-		err = notOneOf("payload", p.Payload, PayloadOptional, PayloadRequired, PayloadForbidden)
-	default:
-		err = p.validateLimits(j.Tasks)
+		return notOneOf("payload", p.Payload, PayloadOptional, PayloadRequired, PayloadForbidden)
 	}
+	if err := p.validateLimits(j.Tasks); err != nil {
+		return err
+	}
+	return p.validateKeys()
+}
+
+func (p *Parameterized) validateKeys() error {
 	seen := map[string]bool{}
 	for list, keys := range [2][]string{p.MetaRequired, p.MetaOptional} {
 		name := [2]string{"meta_required", "meta_optional"}[list]
 		for _, key := range keys {
 			switch {
-			case err != nil:
 			case !isEnvSuffix(key):
-				err = errorAt(name, "%s: invalid key %.80q: use letters, digits and _, because the key becomes part of a variable name such as CUBE_META_size", name, key)
+				return errorAt(name, "%s: invalid key %.80q: use letters, digits and _, because the key becomes part of a variable name such as CUBE_META_size", name, key)
 			case seen[key]:
-				err = errorAt(name, "%s: %.80q is listed twice", name, key)
+				return errorAt(name, "%s: %.80q is listed twice", name, key)
 			}
 			seen[key] = true
 		}
 	}
-	if err != nil {
-		return in("parameterized", err)
-	}
-	return j.validatePayloadFiles()
+	return nil
 }
 
 func (p *Parameterized) validateLimits(tasks []*Task) error {
@@ -218,9 +223,7 @@ func (p *Parameterized) validateLimits(tasks []*Task) error {
 
 // isEnvSuffix reports whether key is a valid suffix for an environment variable name.
 func isEnvSuffix(key string) bool {
-	return key != "" && len(key) <= MaxNameLength && !strings.ContainsFunc(key, func(r rune) bool {
-		return r != '_' && (r < '0' || r > '9') && (r < 'a' || r > 'z') && (r < 'A' || r > 'Z')
-	})
+	return key != "" && len(key) <= MaxNameLength && strings.Trim(key, alphanumerics+"_") == ""
 }
 
 func (j *Job) validatePayloadFiles() error {
@@ -245,7 +248,7 @@ func (t *Task) validatePayloadFile(p *Parameterized) error {
 			PayloadForbidden)
 	case file == "":
 		return errorAt("file", "file is required: specify a name for the payload file, such as input.json")
-	case strings.Contains(file, "/") || file == "." || file == ".." || len(file) > maxFileName || !printable(file):
+	case strings.Contains(file, "/") || file == "." || file == ".." || !printableUpTo(file, maxFileName):
 		return errorAt("file", "file must be a file name without a directory, got %.80q", file)
 	}
 	if TraitsOf(t.Driver).HostFiles && t.User != "" {
@@ -296,13 +299,14 @@ func (j *Job) CheckDispatch(r *DispatchRequest) error {
 		return err
 	}
 	p := j.Parameterized
+	asksForNode := r.Node != "" || r.Wait != 0
 	switch {
 	case !j.Launches():
 		return Errorf(CodeInvalid, "job %.80q cannot be dispatched: it is neither parameterized nor periodic", j.Name)
 	case j.Stopped:
 		return Errorf(CodeConflict, "job %.80q is stopped: start it with 'cube task run%s' first", j.Name,
 			NamespaceFlag(j.Namespace()))
-	case j.Type.EveryNode() && (r.Node != "" || r.Wait != 0):
+	case j.Type.EveryNode() && asksForNode:
 		return Errorf(CodeInvalid, `job %.80q runs on every node, so a dispatch cannot choose or wait for one: use type = "batch"`, j.Name)
 	case p == nil && len(r.Payload)+len(r.Meta) > 0:
 		return Errorf(CodeInvalid, "job %.80q is periodic and does not accept a payload or meta", j.Name)

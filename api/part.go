@@ -171,8 +171,7 @@ func (t *Task) validateParts() error {
 			return in(block, err)
 		}
 	}
-	if held := t.Reserved(); len(t.Parts) > 0 && (held.CPU > maxResource || held.Memory > maxResource ||
-		held.Disk > maxResource) {
+	if held := t.Reserved(); len(t.Parts) > 0 && max(held.CPU, held.Memory, held.Disk) > maxResource {
 		return errorAt("resources", "the task and its sidecars request more resources than any machine has")
 	}
 	return nil
@@ -201,7 +200,7 @@ func (p *TaskPart) validate(t *Task) error {
 		return errorAt("", "a task with a runtime cannot have sidecars, because gVisor and Kata don't share a container's network: use a separate task")
 	case p.Kind == KindSidecar && p.Timeout != 0:
 		return errorAt("timeout", "timeout is not allowed in a sidecar, which runs as long as the main container")
-	case p.Kind != KindSidecar && p.Timeout != 0 && (p.Timeout < time.Second || p.Timeout > maxTimeout):
+	case p.Timeout != 0 && !inRange(p.Timeout, time.Second, maxTimeout):
 		return outOfRange("timeout", time.Second, maxTimeout, p.Timeout)
 	}
 	if p.Kind == KindSidecar {

@@ -87,8 +87,12 @@ func (p *Permissions) Require(c Capability, namespace string) error {
 	if p.Allows(c, namespace) {
 		return nil
 	}
+	marked := p.blockedBy(c, namespace)
+	if marked == "" {
+		return p.refusal(c, namespace)
+	}
 	// Only those who can see the namespace learn that it has host access.
-	if marked := p.blockedBy(c, namespace); marked != "" && p.granted(CapRead, namespace) && RoleDeveloper.Has(c) {
+	if p.granted(CapRead, namespace) && RoleDeveloper.Has(c) {
 		return Errorf(CodeForbidden, "namespace %s has host access, so %w", marked, p.refusal(CapHost, marked))
 	}
 	return p.refusal(c, namespace)

@@ -59,7 +59,9 @@ func (t *Task) PublicPorts() (labels []string) {
 
 // Privileged reports whether the port is static, and one on which clients expect the machine's own services or Cube.
 func (p Port) Privileged() bool {
-	return (p.Static > 0 && p.Static < 1024) || (p.lastStatic() >= firstAgentPort && p.Static <= lastAgentPort)
+	wellKnown := p.Static > 0 && p.Static < 1024
+	overlapsAgent := p.lastStatic() >= firstAgentPort && p.Static <= lastAgentPort
+	return wellKnown || overlapsAgent
 }
 
 // ServicePort returns the number that other tasks connect to, or 0 if the port has no fixed number.
@@ -108,11 +110,13 @@ func (p Port) lastStatic() int { return p.Static + max(p.Count, 1) - 1 }
 // Collides reports whether two ports of one task need the same static port. They may share it on different addresses,
 // if it leads to the same port in the container, because both are also on the node's private address.
 func (p Port) Collides(o Port) bool {
-	if p.UDP() != o.UDP() || (!p.Holds(o.Static) && !o.Holds(p.Static)) {
+	numbersOverlap := p.Holds(o.Static) || o.Holds(p.Static)
+	if p.UDP() != o.UDP() || !numbersOverlap {
 		return false
 	}
-	return p.Address == "" || o.Address == "" || p.Address == o.Address ||
-		cmp.Or(p.To, p.Static)-p.Static != cmp.Or(o.To, o.Static)-o.Static
+	addressesOverlap := p.Address == "" || o.Address == "" || p.Address == o.Address
+	sameTarget := cmp.Or(p.To, p.Static)-p.Static == cmp.Or(o.To, o.Static)-o.Static
+	return addressesOverlap || !sameTarget
 }
 
 func (t *Task) canonicalizePorts() {
@@ -217,8 +221,14 @@ func (p Port) validate() error {
 }
 
 func (p Port) validateAt(all []Port) error {
+	if p.At == 0 {
+		return nil
+	}
 	for _, other := range all {
-		if p.At != 0 && other.Label != p.Label && other.Protocol == p.Protocol && other.ServicePort() == p.At {
+		if other.Label == p.Label {
+			continue
+		}
+		if other.Protocol == p.Protocol && other.ServicePort() == p.At {
 			return errorAt("at", "port %q already uses service port %d: choose another port number",
 				other.Label, p.At)
 		}

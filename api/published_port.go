@@ -26,8 +26,8 @@ func (p Port) Published() bool { return p.IsPublic() || p.Address != "" }
 // clouds translate a machine's public address to its private one.
 func (p Port) OpenToOthers() bool { return p.Published() && !isLoopback(p.Address) }
 
-// IsLocalOnly reports whether a port is no port of the cluster, so that only its node's programs reach it. That is what
-// a loopback address means in a Compose project. j may be nil.
+// IsLocalOnly reports whether only programs on the port's own node can reach it, and the rest of the cluster can't.
+// That is what a loopback address means in a Compose project. j may be nil.
 func (j *Job) IsLocalOnly(p Port) bool { return j != nil && j.AutoVolumes && isLoopback(p.Address) }
 
 func (j *Job) validateLocalPorts(t *Task) error {
@@ -61,11 +61,18 @@ const AttributeEdgeYielded = "edge.yielded"
 // WebPorts returns which of the ports 80 and 443 p would take from an edge that listens on the given address. An empty
 // address means all.
 func (p Port) WebPorts(bind string) (ports []int) {
+	if !p.Published() || p.UDP() {
+		return nil
+	}
 	address, _ := netip.ParseAddr(bind)
-	meets := bind == "" || address.IsUnspecified() || p.Address == "" || p.Address == bind ||
-		(bind == "127.0.0.1" && p.Address == "::1")
+	onAllAddresses := bind == "" || address.IsUnspecified() || p.Address == ""
+	bothLoopback := bind == "127.0.0.1" && p.Address == "::1"
+	sameAddress := p.Address == bind || bothLoopback
+	if !onAllAddresses && !sameAddress {
+		return nil
+	}
 	for _, number := range []int{80, 443} {
-		if meets && p.Published() && !p.UDP() && p.Holds(number) {
+		if p.Holds(number) {
 			ports = append(ports, number)
 		}
 	}
@@ -79,7 +86,8 @@ func (n *Node) EdgePortIn(p Port) int {
 	}
 	yielded := strings.Fields(n.Attributes[AttributeEdgeYielded])
 	for _, port := range p.WebPorts(n.Attributes["edge.bind"]) {
-		if port == n.Edge.HTTPPort || port == n.Edge.HTTPSPort || slices.Contains(yielded, strconv.Itoa(port)) {
+		edgeListens := port == n.Edge.HTTPPort || port == n.Edge.HTTPSPort
+		if edgeListens || slices.Contains(yielded, strconv.Itoa(port)) {
 			return port
 		}
 	}
@@ -94,10 +102,11 @@ func (j *Job) HasRoutes() bool {
 // validateIn checks what depends on the kind of task.
 func (p Port) validateIn(t *Task) error {
 	mode := NetworkModeOf(t.Config)
+	markedPrivate := p.Public != nil && !*p.Public
 	switch {
 	case mode == ModeNone:
 		return errorAt("", `a task with network_mode = "none" cannot have ports`)
-	case mode == ModeHost && (p.Address != "" || (p.Public != nil && !*p.Public)):
+	case mode == ModeHost && (p.Address != "" || markedPrivate):
 		return errorAt("", `with network_mode = "host", the program chooses where it listens: remove "address" and "public"`)
 	case mode == ModeHost && p.To != 0 && p.To != p.Static:
 		return errorAt("static", `with network_mode = "host", a port cannot have another number on the node: remove "static"`)
@@ -108,8 +117,11 @@ func (p Port) validateIn(t *Task) error {
 }
 
 func (p Port) validateAddress() error {
-	switch address, err := netip.ParseAddr(p.Address); {
-	case p.Address == "":
+	if p.Address == "" {
+		return nil
+	}
+	address, err := netip.ParseAddr(p.Address)
+	switch {
 	case err != nil || address.Zone() != "" || address.IsMulticast():
 		return errorAt("address", "address must be an IP address of the node, such as 127.0.0.1, got %.80q", p.Address)
 	case address.IsUnspecified():
@@ -121,8 +133,10 @@ func (p Port) validateAddress() error {
 }
 
 func (p Port) validateCount() error {
+	if p.Count == 0 {
+		return nil
+	}
 	switch {
-	case p.Count == 0:
 	case p.Count < 0 || p.Count > MaxPortCount:
 		return outOfRange("count", 1, MaxPortCount, p.Count)
 	case p.Static == 0 || !p.Published():
@@ -136,6 +150,9 @@ func (p Port) validateCount() error {
 // validatePortsOnOneNode refuses tasks that could never run together. A node gives a number to only one instance,
 // whatever the protocols and addresses.
 func (j *Job) validatePortsOnOneNode() error {
+	if !j.Together {
+		return nil
+	}
 	type claim struct {
 		Port
 		task string
@@ -143,7 +160,7 @@ func (j *Job) validatePortsOnOneNode() error {
 	var claims []claim
 	for _, t := range j.Tasks {
 		for _, p := range t.Ports {
-			if j.Together && t.Count > 0 && p.Static != 0 {
+			if t.Count > 0 && p.Static != 0 {
 				claims = append(claims, claim{p, t.Name})
 			}
 		}

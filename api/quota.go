@@ -186,7 +186,10 @@ func (q Quota) CheckClaim(c RouteClaim) error {
 }
 
 func coversHost(entry, host string) bool {
-	return entry == host || (IsWildcardHost(entry) && strings.HasSuffix(host, entry[1:]))
+	if entry == host {
+		return true
+	}
+	return IsWildcardHost(entry) && strings.HasSuffix(host, entry[1:])
 }
 
 // ReservedFrom returns a host that a route's host matches, and that q assigns more narrowly than the claimant's quota

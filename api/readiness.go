@@ -51,7 +51,11 @@ const CrashMemory = time.Minute
 
 // Failing reports whether the instance has failed, is unhealthy or keeps restarting.
 func (a *Allocation) Failing(now time.Time) bool {
-	return a.Crashing(now) || (!a.Unknown && a.Health == HealthUnhealthy && a.Desired == DesiredRun)
+	if a.Crashing(now) {
+		return true
+	}
+	knownUnhealthy := !a.Unknown && a.Health == HealthUnhealthy
+	return knownUnhealthy && a.Desired == DesiredRun
 }
 
 // Crashing reports whether the instance has failed or keeps restarting.
@@ -59,7 +63,11 @@ func (a *Allocation) Crashing(now time.Time) bool {
 	switch {
 	case a.Phase == PhaseFailed:
 		return true
-	case a.Unknown || a.Desired == DesiredStop || a.Phase.Terminal() || a.Restarts == 0 || a.Excused:
+	case a.Unknown:
+		return false
+	case a.Desired == DesiredStop || a.Phase.Terminal():
+		return false
+	case a.Restarts == 0 || a.Excused:
 		return false
 	}
 	return a.Phase != PhaseRunning || now.Sub(a.StartedAt) < CrashMemory
@@ -68,27 +76,38 @@ func (a *Allocation) Crashing(now time.Time) bool {
 // Instances returns one allocation for each of the job's slots that has one, preferably of the current version.
 func (s *JobStatus) Instances() []*Allocation {
 	return slices.DeleteFunc(OnePerSlot(s.Allocations, s.Job.Version), func(a *Allocation) bool {
-		task := s.Job.Task(a.Task)
-		return task == nil || a.Slot >= s.Job.Slots(task) ||
-			(a.Phase.Terminal() && (a.Desired == DesiredStop || (a.Phase == PhaseLost && s.Job.Type.EveryNode())))
+		surplus := !s.Job.hasSlotOf(a)
+		stopped := a.Phase.Terminal() && a.Desired == DesiredStop
+		nodeGone := a.Phase == PhaseLost && s.Job.Type.EveryNode()
+		return surplus || stopped || nodeGone
 	})
 }
 
 // Surplus returns the instances that the job no longer needs, but that still hold their ports and volumes.
 func (s *JobStatus) Surplus() []*Allocation {
 	return slices.DeleteFunc(slices.Clone(s.Allocations), func(a *Allocation) bool {
-		task := s.Job.Task(a.Task)
-		return a.Phase.Terminal() || (task != nil && a.Slot < s.Job.Slots(task))
+		return a.Phase.Terminal() || s.Job.hasSlotOf(a)
 	})
+}
+
+// hasSlotOf reports whether the job still has the allocation's task and slot.
+func (j *Job) hasSlotOf(a *Allocation) bool {
+	task := j.Task(a.Task)
+	return task != nil && a.Slot < j.Slots(task)
 }
 
 // Retry returns the next attempt to reschedule a failed instance of the task, or nil.
 func (s *JobStatus) Retry(task string) *Retry {
-	if e := s.Evaluation; e != nil && e.JobVersion >= s.Job.Version && e.Status.Open() {
-		for i := range e.Explanations {
-			if e.Explanations[i].Task == task {
-				return e.Explanations[i].Retry
-			}
+	e := s.Evaluation
+	if e == nil {
+		return nil
+	}
+	if e.JobVersion < s.Job.Version || !e.Status.Open() {
+		return nil
+	}
+	for i := range e.Explanations {
+		if e.Explanations[i].Task == task {
+			return e.Explanations[i].Retry
 		}
 	}
 	return nil

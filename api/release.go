@@ -87,7 +87,7 @@ func (t *Task) validateRelease(kind JobType) error {
 		return errorAt("", "release is only allowed in a service job: use a prestart hook in a %s job", kind)
 	case r.Command == "" && len(r.Args) == 0:
 		return errorAt("", "release requires a command or args")
-	case r.Timeout != 0 && (r.Timeout < time.Second || r.Timeout > maxTimeout):
+	case r.Timeout != 0 && !inRange(r.Timeout, time.Second, maxTimeout):
 		return outOfRange("timeout", time.Second, maxTimeout, r.Timeout)
 	}
 	for _, name := range r.Volumes {
@@ -127,8 +127,13 @@ func sameRelease(a, b *Task) bool {
 		}
 		return r
 	}
-	return a != nil && b != nil && a.Release != nil && b.Release != nil && SameCode(a, b) &&
-		sameJSON(step(a), step(b))
+	if a == nil || b == nil {
+		return false
+	}
+	if a.Release == nil || b.Release == nil {
+		return false
+	}
+	return SameCode(a, b) && sameJSON(step(a), step(b))
 }
 
 // AwaitsRelease reports whether the task's release step has yet to succeed. Until it has, no instance of the task may

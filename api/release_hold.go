@@ -117,21 +117,28 @@ func WithReleaseHolds(jobs []*Job, versions func(job string) []*Job) []*Job {
 	return out
 }
 
-// withEarlierSteps adds the steps that j's stored versions still wait for, unless they have been removed. So code that
-// a step has rejected doesn't get in with a file in which that step no longer has it.
+// withEarlierSteps adds the steps that j's stored versions still wait for, unless they have been removed. Otherwise,
+// code that a step has rejected could start with a later file in which the step's task has other code.
 func withEarlierSteps(steps []ReleaseHold, j *Job, submitted []*Job, versions func(string) []*Job) []ReleaseHold {
 	exists := func(h ReleaseHold) bool {
 		owner := versions(h.StepJob)
 		if i := slices.IndexFunc(submitted, func(o *Job) bool { return o.Name == h.StepJob }); i >= 0 {
 			owner = submitted[i:]
 		}
-		return len(owner) > 0 && owner[0].Task(h.StepTask) != nil && owner[0].Task(h.StepTask).Release != nil
+		if len(owner) == 0 {
+			return false
+		}
+		task := owner[0].Task(h.StepTask)
+		return task != nil && task.Release != nil
 	}
 	steps = slices.Clip(steps)
 	for _, v := range versions(j.Name) {
 		for _, h := range v.Holds {
+			if h.StepJob == j.Name {
+				continue
+			}
 			h.Task = ""
-			if h.StepJob != j.Name && !slices.Contains(steps, h) && exists(h) {
+			if !slices.Contains(steps, h) && exists(h) {
 				steps = append(steps, h)
 			}
 		}
@@ -149,7 +156,10 @@ func (j *Job) holdsOf(t *Task, steps []ReleaseHold, earlier []*Job) (holds []Rel
 	for _, h := range steps {
 		own := h.StepJob == j.Name && h.StepTask == t.Name
 		isNew := slices.Contains(has, h.Code) && !slices.Contains(had, h.Code)
-		if isNew && !own && NamespaceOf(h.StepJob) == j.Namespace() {
+		if own || !isNew {
+			continue
+		}
+		if NamespaceOf(h.StepJob) == j.Namespace() {
 			h.Task = t.Name
 			holds = append(holds, h)
 		}
@@ -157,7 +167,7 @@ func (j *Job) holdsOf(t *Task, steps []ReleaseHold, earlier []*Job) (holds []Rel
 	return holds
 }
 
-// PendingIn reports whether a version of the step's job has yet to run the step for this code. It may be nil.
+// PendingIn reports whether a version of the step's job has yet to run the step for this code. owner may be nil.
 func (h ReleaseHold) PendingIn(owner *Job) bool {
 	return owner != nil && owner.AwaitsRelease(h.StepTask) && slices.Contains(owner.Task(h.StepTask).Code(), h.Code)
 }
@@ -166,8 +176,11 @@ func (h ReleaseHold) PendingIn(owner *Job) bool {
 // The result is j itself if that step holds nothing.
 func (j *Job) WithoutHolds(owner *Job, t *Task) *Job {
 	ends := func(h ReleaseHold) bool {
-		return h.StepJob == owner.Name && h.StepTask == t.Name && slices.Contains(t.Code(), h.Code) &&
-			!h.PendingIn(owner) // A newer version may have changed the step.
+		if h.StepJob != owner.Name || h.StepTask != t.Name {
+			return false
+		}
+		// The hold may still be pending, because a newer version may have changed the step.
+		return slices.Contains(t.Code(), h.Code) && !h.PendingIn(owner)
 	}
 	if !slices.ContainsFunc(j.Holds, ends) {
 		return j

@@ -46,7 +46,7 @@ func (r Reschedule) validate(t *Task) error {
 			r.Attempts)
 	case r.Attempts < 0 && r.Interval != 0:
 		return errorAt("interval", "\"interval\" requires \"attempts\" to be set (the default is unlimited)")
-	case r.Attempts > 0 && (r.Interval < minInterval || r.Interval > year):
+	case r.Attempts > 0 && !inRange(r.Interval, minInterval, year):
 		return outOfRange("interval", minInterval, year, r.Interval)
 	case r.Delay < 0 || r.Delay > maxTimeout:
 		return outOfRange("delay", 0, maxTimeout, r.Delay)

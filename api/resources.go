@@ -112,12 +112,14 @@ func (r Resources) validate(driver string) error {
 }
 
 func (r Resources) validateMemoryMax(driver string) error {
-	switch unlimited := r.MemoryMax == Unlimited; {
+	unlimited := r.MemoryMax == Unlimited
+	switch {
 	case unlimited && TraitsOf(driver).Program:
 		return errorAt("memory_max", "the %s driver needs a memory limit: set memory_max to a size", driver)
 	case unlimited && r.Swap > 0:
 		return errorAt("swap", "swap needs a memory limit: set memory_max to a size")
-	case unlimited, r.MemoryMax == 0:
+	case unlimited || r.MemoryMax == 0:
+		return nil
 	case r.MemoryMax < r.Memory:
 		return errorAt("memory_max", "memory_max must not be less than memory (%s), got %s", FormatMiB(r.Memory),
 			FormatMiB(r.MemoryMax))
@@ -130,8 +132,10 @@ func (r Resources) validateMemoryMax(driver string) error {
 
 func (r Resources) validateCPUMax(driver string) error {
 	const least, most = 10, 10_000_000 // The kernel grants no less than a millisecond in a tenth of a second.
+	if r.CPUMax == 0 {
+		return nil
+	}
 	switch {
-	case r.CPUMax == 0:
 	case TraitsOf(driver).Program:
 		return errorAt("cpu_max", "cpu_max is not supported by the %s driver", driver)
 	case r.CPUMax < least || r.CPUMax > most:

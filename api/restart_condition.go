@@ -14,7 +14,11 @@ func (t *Task) MayEnd() bool { return t.Restart.Condition != "" }
 
 // MayComplete reports whether exit code 0 completes an instance of the task. It never does if visitors rely on it.
 func (j *Job) MayComplete(t *Task) bool {
-	return j.Type.Completes() || (t.MayEnd() && len(t.Routes)+len(t.Exposes) == 0)
+	if j.Type.Completes() {
+		return true
+	}
+	hasVisitors := len(t.Routes)+len(t.Exposes) > 0
+	return t.MayEnd() && !hasVisitors
 }
 
 // Awaited reports whether another task depends on the named one with the given condition.
@@ -38,8 +42,11 @@ func (j *Job) canonicalizeRestartCondition(t *Task) {
 }
 
 func (t *Task) validateRestartCondition(kind JobType) error {
-	switch c := t.Restart.Condition; {
-	case c == "":
+	c := t.Restart.Condition
+	if c == "" {
+		return nil
+	}
+	switch {
 	case kind != JobService:
 		return in("restart", errorAt("condition", "condition is only allowed in service jobs, not in %s jobs", kind))
 	case c != RestartOnFailure && c != RestartNever:

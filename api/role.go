@@ -101,12 +101,12 @@ func checkChoice[T ~string](what string, got T, choices []T) error {
 func joinChoices[T ~string](choices []T) string {
 	var b strings.Builder
 	for i, c := range choices {
-		switch {
-		case i == 0:
-		case i == len(choices)-1:
-			b.WriteString(" or ")
-		default:
-			b.WriteString(", ")
+		separator := ", "
+		if i == len(choices)-1 {
+			separator = " or "
+		}
+		if i > 0 {
+			b.WriteString(separator)
 		}
 		b.WriteString(string(c))
 	}

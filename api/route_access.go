@@ -15,7 +15,7 @@ func (r *Route) Rate() (requests int, per time.Duration) {
 	number, unit, _ := strings.Cut(r.RateLimit, "/")
 	requests, err := strconv.Atoi(number)
 	per = map[string]time.Duration{"s": time.Second, "m": time.Minute, "h": time.Hour}[unit]
-	if err != nil || requests < 1 || requests > maxRate || per == 0 {
+	if err != nil || per == 0 || !inRange(requests, 1, maxRate) {
 		return 0, 0
 	}
 	return requests, per
@@ -54,7 +54,8 @@ func (j *Job) RouteServing(r *Route) (best Route) {
 	for _, host := range []string{r.Host, WildcardFor(r.Host)} {
 		for _, t := range j.Tasks {
 			for _, o := range t.Routes {
-				if o.Host == host && strings.HasPrefix(r.Path+"/", o.Path+"/") && len(o.Path) >= len(best.Path) {
+				covers := o.Host == host && strings.HasPrefix(r.Path+"/", o.Path+"/")
+				if covers && len(o.Path) >= len(best.Path) {
 					best = o
 				}
 			}
@@ -75,8 +76,12 @@ func (j *Job) RestrictionsMissingIn(other *Job) (patterns []string) {
 	for _, t := range slices.Concat(j.Tasks, other.Tasks) {
 		for _, r := range t.Routes {
 			was, is := j.RouteServing(&r), other.RouteServing(&r)
+			if !is.admitsMoreThan(&was) {
+				continue
+			}
 			// Another job may get a path that has no route here.
-			if is.admitsMoreThan(&was) && (is.Host != "" || r.Path != "") && !slices.Contains(patterns, r.Pattern()) {
+			mayBeServed := is.Host != "" || r.Path != ""
+			if mayBeServed && !slices.Contains(patterns, r.Pattern()) {
 				patterns = append(patterns, r.Pattern())
 			}
 		}
@@ -89,18 +94,24 @@ func (j *Job) RestrictionsMissingIn(other *Job) (patterns []string) {
 func (t *Task) RestrictionsHiddenBy(r *Route) (hidden []Route) {
 	own := Job{Tasks: []*Task{t}}
 	for _, w := range t.Routes {
-		if w.Host == WildcardFor(r.Host) && w.Port == r.Port && w.Path != r.Path && r.admitsMoreThan(&w) {
-			if serving := own.RouteServing(&Route{Host: r.Host, Path: w.Path}); serving.Pattern() == r.Pattern() {
-				hidden = append(hidden, w)
-			}
+		if w.Host != WildcardFor(r.Host) || w.Port != r.Port {
+			continue
+		}
+		if w.Path == r.Path || !r.admitsMoreThan(&w) {
+			continue
+		}
+		if serving := own.RouteServing(&Route{Host: r.Host, Path: w.Path}); serving.Pattern() == r.Pattern() {
+			hidden = append(hidden, w)
 		}
 	}
 	return hidden
 }
 
 func (r *Route) admitsMoreThan(o *Route) bool {
-	return (o.Password != "" && r.Password == "") || (o.Auth != "" && r.Auth == "") ||
-		(len(o.From) > 0 && len(r.From) == 0)
+	lacksPassword := o.Password != "" && r.Password == ""
+	lacksGateway := o.Auth != "" && r.Auth == ""
+	lacksNetworks := len(o.From) > 0 && len(r.From) == 0
+	return lacksPassword || lacksGateway || lacksNetworks
 }
 
 func (r *Route) validateAccess() error {

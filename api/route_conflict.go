@@ -153,7 +153,9 @@ func (s *RouteClaimSet) Add(claims ...RouteClaim) error {
 		}
 		s.byHost[c.Host] = c
 		wildcard := WildcardFor(c.Host)
-		if have := s.byWildcard[wildcard]; len(have) == 0 || (len(have) == 1 && c.foreignTo(have[0])) {
+		have := s.byWildcard[wildcard]
+		secondNamespace := len(have) == 1 && c.foreignTo(have[0])
+		if len(have) == 0 || secondNamespace {
 			s.byWildcard[wildcard] = append(have, c)
 		}
 	}

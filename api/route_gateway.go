@@ -39,11 +39,19 @@ func (g Gateway) Service(j *Job) string {
 // route's task. An edge can reach every port, so a route could otherwise read from another namespace.
 func (g Gateway) FindPort(ports []ServicePort, owner string, caller SlotName) (label string, ok bool) {
 	for _, p := range ports {
-		if !p.UDP && (p.Label == g.Port || (p.At != 0 && strconv.Itoa(int(p.At)) == g.Port)) {
+		if !p.UDP && g.namesPort(p) {
 			return p.Label, p.Allow.Allows(owner, caller)
 		}
 	}
 	return "", false
+}
+
+// namesPort reports whether the gateway refers to p, by its label or by its service port.
+func (g Gateway) namesPort(p ServicePort) bool {
+	if p.Label == g.Port {
+		return true
+	}
+	return p.At != 0 && strconv.Itoa(int(p.At)) == g.Port
 }
 
 // maxAuthHeaders bounds the work for each request.
@@ -53,17 +61,28 @@ func (r *Route) validateGateway() error {
 	if r.Auth == "" { // A condition may choose no gateway. The headers are then only removed from requests.
 		return r.validateAuthHeaders()
 	}
-	g := r.Gateway()
-	labels := strings.Split(strings.TrimSuffix(g.Host, "."+Zone), ".")
-	_, err := url.ParseRequestURI(g.Target)
-	validHost := (len(labels) <= 2 || (len(labels) <= 5 && strings.HasSuffix(g.Host, "."+Zone))) &&
-		!slices.ContainsFunc(labels, func(l string) bool { return CheckName(l) != nil })
-	validPort := g.Port != "" && strings.Trim(g.Port, alphanumerics+"-_") == ""
-	validTarget := err == nil && printable(g.Target) && !strings.ContainsAny(g.Target, " #")
-	if !validHost || !validPort || !validTarget || len(r.Auth) > maxText {
+	if len(r.Auth) > maxText || !r.Gateway().wellFormed() {
 		return errorAt("auth", `invalid auth: name a task of this cluster, its port and a path, as in "sso:4180/oauth2/auth". For a shared password, use password = secret("site-password")`)
 	}
 	return r.validateAuthHeaders()
+}
+
+func (g Gateway) wellFormed() bool {
+	labels := strings.Split(strings.TrimSuffix(g.Host, "."+Zone), ".")
+	maxLabels := 2
+	if strings.HasSuffix(g.Host, "."+Zone) {
+		maxLabels = 5
+	}
+	if len(labels) > maxLabels || slices.ContainsFunc(labels, func(l string) bool { return CheckName(l) != nil }) {
+		return false
+	}
+	if g.Port == "" || strings.Trim(g.Port, alphanumerics+"-_") != "" {
+		return false
+	}
+	if _, err := url.ParseRequestURI(g.Target); err != nil {
+		return false
+	}
+	return printable(g.Target) && !strings.ContainsAny(g.Target, " #")
 }
 
 func (r *Route) validateAuthHeaders() error {

@@ -96,9 +96,12 @@ func (s *Scale) Bounds() (lowest, highest int) {
 // task's Bounds. This way, submitting or reverting a job doesn't undo the autoscaler's work. It returns j itself if no
 // count changes. The current job may be nil.
 func (j *Job) KeepCounts(current *Job) *Job {
+	if current == nil {
+		return j
+	}
 	kept := j
 	for i, t := range j.Tasks {
-		if t.Scale == nil || current == nil || current.Task(t.Name) == nil {
+		if t.Scale == nil || current.Task(t.Name) == nil {
 			continue
 		}
 		lowest, highest := t.Scale.Bounds()
@@ -122,8 +125,11 @@ func (t *Task) CheckCount(count int, now time.Time) error {
 		return nil
 	}
 	limits, err := t.Scale.LimitsAt(now)
-	if err != nil || (count >= limits.Min && count <= limits.Max) {
+	if err != nil {
 		return err
+	}
+	if inRange(count, limits.Min, limits.Max) {
+		return nil
 	}
 	allowed := fmt.Sprintf("between %d and %d", limits.Min, limits.Max)
 	if limits.Min == limits.Max {
@@ -193,7 +199,7 @@ func (s *Scale) validate() error {
 	}
 	for _, at := range s.At {
 		_, err := cron.Parse(at.Cron)
-		if len(at.Cron) > maxKey || !printable(at.Cron) || strings.TrimSpace(at.Cron) == "" {
+		if !printableUpTo(at.Cron, maxKey) || strings.TrimSpace(at.Cron) == "" {
 			return errorAt("at", `invalid cron expression %.40q: use a schedule such as "0 8 * * mon-fri"`, at.Cron)
 		}
 		if err == nil {
@@ -207,7 +213,7 @@ func (s *Scale) validate() error {
 }
 
 func checkTarget(key string, percent, limit float64) error {
-	if percent == 0 || (percent >= 1 && percent <= limit) {
+	if percent == 0 || inRange(percent, 1, limit) {
 		return nil
 	}
 	return errorAt(key, "%s must be between 1%% and %v%%, got %v%%", key, limit, percent)

@@ -94,9 +94,10 @@ func (b *SecretBatch) Complete() error {
 			return err
 		}
 		size += len(b.Values[given])
-		switch err := CheckSecretValue(b.Values[given]); {
-		case err != nil:
+		if err := CheckSecretValue(b.Values[given]); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
+		}
+		switch {
 		case values[name] != nil:
 			return Errorf(CodeInvalid, "secret %q is given twice", name)
 		case NamespaceOf(name) != NamespaceOf(names[0]):
@@ -124,9 +125,8 @@ func CheckSecretName(name string) (string, error) {
 
 // checkBareSecretName is more lenient than CheckName, because secrets are often named after variables or files.
 func checkBareSecretName(name string) error {
-	const alphanumeric = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
-	if name == "" || len(name) > MaxNameLength || !strings.Contains(alphanumeric, name[:1]) ||
-		strings.Trim(name, alphanumeric+"-_.") != "" {
+	startsAlphanumeric := name != "" && strings.Contains(alphanumerics, name[:1])
+	if !startsAlphanumeric || len(name) > MaxNameLength || strings.Trim(name, alphanumerics+"-_.") != "" {
 		return fmt.Errorf("invalid secret name %.80q: use up to %d letters, digits, hyphens, underscores and dots, starting with a letter or digit", name, MaxNameLength)
 	}
 	return nil

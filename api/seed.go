@@ -94,10 +94,13 @@ func (r *VolumeRequest) MountedPath() string {
 
 // Check validates the seed, which may be nil.
 func (s *Seed) Check() error {
+	if s == nil {
+		return nil
+	}
+	isURL := strings.Contains(s.Source, "://")
+	hasVariables := strings.Contains(s.Source, "${")
 	switch {
-	case s == nil:
-	case s.Source == "" || len(s.Source) > maxText || !printable(s.Source) || strings.Contains(s.Source, "://") ||
-		strings.Contains(s.Source, "${"):
+	case s.Source == "" || !printableUpTo(s.Source, maxText) || isURL || hasVariables:
 		return errorAt("seed", `seed must be a local path such as "./uploads", without runtime variables`)
 	case s.File != "" && !isSubpath(s.File):
 		return errorAt("seed", "invalid file name %.80q", s.File)
@@ -110,7 +113,7 @@ func (s *Seed) Check() error {
 }
 
 func isSubpath(name string) bool {
-	return fs.ValidPath(name) && name != "." && len(name) <= maxText && printable(name)
+	return fs.ValidPath(name) && name != "." && printableUpTo(name, maxText)
 }
 
 // validateSeeds makes sure that a volume is filled, whichever of its users starts first.
@@ -121,7 +124,11 @@ func (j *Job) validateSeeds() error {
 	}
 	for _, t := range j.Tasks {
 		for _, r := range t.Volumes {
-			if want := seeds[r.Source]; want != "" && (r.Seed == nil || r.Seed.Source != want) {
+			want := seeds[r.Source]
+			if want == "" {
+				continue
+			}
+			if r.Seed == nil || r.Seed.Source != want {
 				return in(fmt.Sprintf("task %q", t.Name), errorAt(fmt.Sprintf("volume %q", r.Name),
 					"every mount of volume %s needs the same seed: set seed = %.80q", r.AsDeclared(), want))
 			}

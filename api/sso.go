@@ -96,7 +96,10 @@ type ClaimSet struct {
 
 // IsPerson reports whether the set is the name of one account.
 func (s ClaimSet) IsPerson() bool {
-	return len(s.Claims) == 1 && (s.Claims[0].Name == "email" || s.Claims[0].Name == "sub")
+	if len(s.Claims) != 1 {
+		return false
+	}
+	return s.Claims[0].Name == "email" || s.Claims[0].Name == "sub"
 }
 
 // CanonicalEmail returns an address in lower case. It only changes ASCII letters, or a stranger's address with a
@@ -139,10 +142,12 @@ func ParseClaimSet(who string) (set ClaimSet, _ error) {
 			name, escaped = "email", part
 		}
 		value, err := url.PathUnescape(escaped)
-		if err != nil || name == "" || name != escapeClaim(name) || value == "" {
+		plainName := name != "" && name == escapeClaim(name)
+		if err != nil || !plainName || value == "" {
 			return set, Errorf(CodeInvalid, "invalid claim %.80q: use CLAIM=VALUE, as in %.40s:groups=dev. In a value, write a comma as %%2C", part, provider)
 		}
-		if strings.Contains(escaped, "*") || (name == "email" && value[0] == '@') {
+		wholeDomain := name == "email" && value[0] == '@'
+		if wholeDomain || strings.Contains(escaped, "*") {
 			return set, Errorf(CodeInvalid, "invalid claim %.80q: values match exactly, so there are no wildcards",
 				part)
 		}

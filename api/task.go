@@ -161,9 +161,11 @@ func (j *Job) RenamedIn(other *Job, task string) *Task {
 		return nil
 	}
 	for _, o := range other.Tasks {
-		if slices.EqualFunc(t.Routes, o.Routes, func(a, b Route) bool { return a.Pattern() == b.Pattern() }) &&
-			slices.EqualFunc(t.Exposes, o.Exposes, func(a, b Expose) bool { return a.Name(t) == b.Name(o) }) &&
-			j.Task(o.Name) == nil {
+		if !slices.EqualFunc(t.Routes, o.Routes, func(a, b Route) bool { return a.Pattern() == b.Pattern() }) {
+			continue
+		}
+		sameExposes := slices.EqualFunc(t.Exposes, o.Exposes, func(a, b Expose) bool { return a.Name(t) == b.Name(o) })
+		if sameExposes && j.Task(o.Name) == nil {
 			return o
 		}
 	}

@@ -132,12 +132,11 @@ func (t *Task) CheckTemplate(f Template, others []Template) error {
 
 func (t *Task) checkPermissions(f Template) error {
 	mode, valid := parseFileMode(f.Mode)
-	user, group, hasGroup := strings.Cut(f.Owner, ":")
 	onHost := TraitsOf(t.Driver).HostFiles
 	switch {
 	case f.Mode != "" && !valid:
 		return errorAt("mode", `invalid mode %.40q: use octal permissions such as "0400"`, f.Mode)
-	case f.Owner != "" && (!isAccount(user) || (hasGroup && !isAccount(group))):
+	case f.Owner != "" && !isOwner(f.Owner):
 		return errorAt("owner", `invalid owner %.80q: use a user such as "postgres", "999" or "999:999"`, f.Owner)
 	case TraitsOf(t.Driver).Program && f.Owner != "":
 		return errorAt("owner", "the %s driver does not support owner: files belong to the task's user", t.Driver)
@@ -146,6 +145,15 @@ func (t *Task) checkPermissions(f Template) error {
 			t.Driver, f.Mode)
 	}
 	return nil
+}
+
+// isOwner reports whether s has the form user[:group].
+func isOwner(s string) bool {
+	user, group, hasGroup := strings.Cut(s, ":")
+	if hasGroup && !isAccount(group) {
+		return false
+	}
+	return isAccount(user)
 }
 
 // isAccount reports whether s has the form of a user's or group's name or ID.
@@ -157,7 +165,7 @@ func isAccount(s string) bool {
 func (t *Task) checkDestination(f Template, others []Template) error {
 	file := f.Destination
 	switch {
-	case len(file) > maxDestination || !printable(file) || strings.ContainsAny(file, ":$"):
+	case !printableUpTo(file, maxDestination) || strings.ContainsAny(file, ":$"):
 		return fmt.Errorf("must be at most %d bytes and must not contain :, $ or control characters", maxDestination)
 	case !path.IsAbs(file) || path.Clean(file) != file || file == "/" || file == SecretsDirectory:
 		return fmt.Errorf(`must be the absolute path of a file, without "..", such as %s/app.conf`, SecretsDirectory)
@@ -206,7 +214,10 @@ func (t *Task) checkFileMount(f Template) error {
 
 // pathsOverlap reports whether one path equals or contains the other. An empty path overlaps nothing.
 func pathsOverlap(a, b string) bool {
-	return a != "" && b != "" && (strings.HasPrefix(a+"/", b+"/") || strings.HasPrefix(b+"/", a+"/"))
+	if a == "" || b == "" {
+		return false
+	}
+	return strings.HasPrefix(a+"/", b+"/") || strings.HasPrefix(b+"/", a+"/")
 }
 
 // Reloadable reports whether the task has files that can change while an instance is running.

@@ -69,5 +69,6 @@ func (n *Node) ExternalAddress() string {
 
 // BehindNAT reports whether the servers see the node at another address than the one that it advertises.
 func (n *Node) BehindNAT() bool {
-	return (n.SourceAddress != "" && n.SourceAddress != n.Address) || n.ExternalAddress() != ""
+	seenElsewhere := n.SourceAddress != "" && n.SourceAddress != n.Address
+	return seenElsewhere || n.ExternalAddress() != ""
 }

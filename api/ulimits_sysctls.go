@@ -78,14 +78,17 @@ func SafeSysctl(name string) bool { return slices.Contains(safeSysctls[:], name)
 func checkSysctls(option any) error {
 	values, _ := OptionStringMap(option)
 	for _, name := range sortedKeys(values) {
-		switch value := values[name]; {
-		case SafeSysctl(name):
+		if SafeSysctl(name) {
+			value := values[name]
 			if value == "" || len(value) > 256 || strings.Trim(value, "0123456789 ,-") != "" {
 				return fmt.Errorf("must set %s to one or more numbers, got %.40q", name, value)
 			}
-		case strings.HasPrefix(name, "net."), strings.HasPrefix(name, "fs.mqueue."), name == "kernel.domainname":
-			// These belong to the container too, but they are host access.
-		default:
+			continue
+		}
+		// These belong to the container too, but setting them counts as host access.
+		perContainer := strings.HasPrefix(name, "net.") || strings.HasPrefix(name, "fs.mqueue.") ||
+			name == "kernel.domainname"
+		if !perContainer {
 			return fmt.Errorf("cannot set %.80q for one container: set it on the node with 'sysctl -w'", name)
 		}
 	}

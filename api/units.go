@@ -64,7 +64,10 @@ func ParseBytes(s string) (int64, error) {
 
 // Earliest returns the earlier of two times. A zero time means never.
 func Earliest(a, b time.Time) time.Time {
-	if a.IsZero() || (!b.IsZero() && b.Before(a)) {
+	if a.IsZero() {
+		return b
+	}
+	if !b.IsZero() && b.Before(a) {
 		return b
 	}
 	return a

@@ -221,7 +221,8 @@ func SameInstance(a, b *Task) bool { return sameJSON(a.instance(), b.instance())
 // SameInstance, it also compares meta. The state machine calls it when applying log entries, so its behavior must not
 // change between releases.
 func SameLineage(a, b *Task) bool {
-	if a.API != nil && b.API != nil && a.API.Role == b.API.Role { // It is the same work, whichever user submits it.
+	bothUseAPI := a.API != nil && b.API != nil
+	if bothUseAPI && a.API.Role == b.API.Role { // It is the same work, whichever user submits it.
 		a = new(*a)
 		a.API = b.API
 	}

@@ -1,10 +1,12 @@
 package api
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/distribution/reference"
 
@@ -46,29 +48,7 @@ func (j *Job) ValidateTasks() error {
 	if err := CheckJobName(j.Name); err != nil {
 		return Errorf(CodeInvalid, "job name %.80q %w", j.Name, err)
 	}
-	err := j.validateSettings()
-	patterns := 0
-	for i, t := range j.Tasks {
-		if err != nil {
-			break
-		}
-		if t == nil {
-			err = fmt.Errorf("task %d is null", i)
-		} else if patterns += t.patternSize(); patterns > MaxPatternSize {
-			err = fmt.Errorf(
-				"the regular expressions exceed the total size limit: repetitions such as {100} multiply their size")
-		} else if i > 0 && j.Tasks[i-1].Name == t.Name {
-			err = fmt.Errorf("task %q is defined twice", t.Name)
-		} else {
-			err = in(fmt.Sprintf("task %q", t.Name), j.validateTask(t))
-		}
-	}
-	if err == nil {
-		err = j.validateAcrossTasks()
-	}
-	if err == nil {
-		err = j.validateWriters()
-	}
+	err := j.validateContents()
 	if err == nil {
 		return nil
 	}
@@ -77,6 +57,34 @@ func (j *Job) ValidateTasks() error {
 		code = CodeNotSupported
 	}
 	return Errorf(code, "job %q: %w", j.Name, err)
+}
+
+// validateContents checks the job's settings and its tasks.
+func (j *Job) validateContents() error {
+	if err := j.validateSettings(); err != nil {
+		return err
+	}
+	patterns := 0
+	for i, t := range j.Tasks {
+		if t == nil {
+			return fmt.Errorf("task %d is null", i)
+		}
+		patterns += t.patternSize()
+		if patterns > MaxPatternSize {
+			return fmt.Errorf(
+				"the regular expressions exceed the total size limit: repetitions such as {100} multiply their size")
+		}
+		if i > 0 && j.Tasks[i-1].Name == t.Name {
+			return fmt.Errorf("task %q is defined twice", t.Name)
+		}
+		if err := j.validateTask(t); err != nil {
+			return in(fmt.Sprintf("task %q", t.Name), err)
+		}
+	}
+	if err := j.validateAcrossTasks(); err != nil {
+		return err
+	}
+	return j.validateWriters()
 }
 
 func (j *Job) validateAcrossTasks() error {
@@ -131,7 +139,7 @@ func (j *Job) validateSettings() error {
 		return tooMany("datacenters", "datacenters", maxEntries, len(j.Datacenters))
 	}
 	for _, dc := range j.Datacenters {
-		if dc == "" || len(dc) > maxKey || !printable(dc) {
+		if dc == "" || !printableUpTo(dc, maxKey) {
 			return errorAt("datacenters", "invalid datacenter name %.80q", dc)
 		}
 	}
@@ -192,27 +200,19 @@ func (t *Task) validateProgram() error {
 	if err := CheckOptions(t.Driver, t.Config); err != nil {
 		return err
 	}
-	traits := TraitsOf(t.Driver)
-	switch {
-	case traits.NeedsImage && t.Image == "":
-		return errorAt("image", "image is required for the %s driver", t.Driver)
-	case traits.NeedsCommand && t.Command == "":
-		return errorAt("command", "command is required for the %s driver", t.Driver)
-	case traits.Program && t.Image != "":
-		return errorAt("image", "image is not supported by the %s driver", t.Driver)
-	case len(t.Image) > maxImageName || strings.HasPrefix(t.Image, "-") || strings.ContainsAny(t.Image, " \t") ||
-		!printable(t.Image):
-		return errorAt("image", "invalid image %.80q", t.Image)
-	case !traits.HostFiles && t.WorkDir != "" && t.WorkDir[0] != '/' && !strings.HasPrefix(t.WorkDir, "${"):
+	if err := t.validateImageAndCommand(); err != nil {
+		return err
+	}
+	// A variable may hold an absolute path.
+	relativeWorkDir := t.WorkDir != "" && t.WorkDir[0] != '/' && !strings.HasPrefix(t.WorkDir, "${")
+	if relativeWorkDir && !TraitsOf(t.Driver).HostFiles {
 		return errorAt("work_dir", "work_dir must be an absolute path, got %.80q", t.WorkDir)
-	case len(t.Args) > maxEntries:
+	}
+	if len(t.Args) > maxEntries {
 		return tooMany("args", "args", maxEntries, len(t.Args))
 	}
-	if !strings.Contains(t.Image, "${") && t.Image != "" { // the client validates image names that contain variables
-		name, _ := CutLocalPin(t.Image)
-		if _, err := reference.ParseAnyReference(name); err != nil {
-			return errorAt("image", "invalid image %.80q: %w", t.Image, err)
-		}
+	if err := checkImageReference(t.Image); err != nil {
+		return err
 	}
 	for _, text := range t.Args {
 		if err := checkArgument("args", text); err != nil {
@@ -234,6 +234,35 @@ func (t *Task) validateProgram() error {
 	return checkPull(t.Pull)
 }
 
+// validateImageAndCommand checks that the task has what its driver needs, and the form of the image name.
+func (t *Task) validateImageAndCommand() error {
+	traits := TraitsOf(t.Driver)
+	switch {
+	case traits.NeedsImage && t.Image == "":
+		return errorAt("image", "image is required for the %s driver", t.Driver)
+	case traits.NeedsCommand && t.Command == "":
+		return errorAt("command", "command is required for the %s driver", t.Driver)
+	case traits.Program && t.Image != "":
+		return errorAt("image", "image is not supported by the %s driver", t.Driver)
+	case !printableUpTo(t.Image, maxImageName) || strings.HasPrefix(t.Image, "-") ||
+		strings.ContainsAny(t.Image, " \t"):
+		return errorAt("image", "invalid image %.80q", t.Image)
+	}
+	return nil
+}
+
+// checkImageReference checks the syntax of an image name. It leaves names that contain variables to the client.
+func checkImageReference(image string) error {
+	if image == "" || strings.Contains(image, "${") {
+		return nil
+	}
+	name, _ := CutLocalPin(image)
+	if _, err := reference.ParseAnyReference(name); err != nil {
+		return errorAt("image", "invalid image %.80q: %w", image, err)
+	}
+	return nil
+}
+
 func checkText(key, text string) error { return checkTextUpTo(maxText, key, text) }
 
 // checkArgument leaves room for a whole script.
@@ -253,7 +282,7 @@ func (t *Task) validateEnvironment() error {
 	}
 	for _, key := range sortedKeys(t.Env) {
 		switch {
-		case key == "" || len(key) > maxKey || strings.ContainsAny(key, "=\x00\n") || !printable(key):
+		case key == "" || !printableUpTo(key, maxKey) || strings.ContainsAny(key, "=\x00\n"):
 			return errorAt("env", "env: invalid variable name %.80q", key)
 		case len(t.Env[key]) > maxValue || strings.ContainsRune(t.Env[key], 0):
 			return in("env", errorAt(key,
@@ -273,7 +302,7 @@ func checkPairs(what string, m map[string]string) error {
 		return tooMany(what, "entries in "+what, maxEntries, len(m))
 	}
 	for _, key := range sortedKeys(m) {
-		if key == "" || len(key) > maxKey || !printable(key) {
+		if key == "" || !printableUpTo(key, maxKey) {
 			return errorAt(what, "%s: invalid key %.80q", what, key)
 		}
 		if len(m[key]) > maxText {
@@ -309,29 +338,54 @@ func (r Restart) validate() error {
 // printable reports whether s is free of control characters that a terminal would interpret.
 func printable(s string) bool {
 	return !strings.ContainsFunc(s, func(r rune) bool {
-		return r < 0x20 || r == 0x7f || (r >= 0x80 && r < 0xa0) ||
-			r == 0x202e || r == 0xfffd
+		const rightToLeftOverride = 0x202e
+		return unicode.IsControl(r) || r == rightToLeftOverride || r == unicode.ReplacementChar
 	})
 }
 
-// validateKind rejects settings that the job type does not support.
-func (t *Task) validateKind(kind JobType) error {
-	switch d := t.MaxRunDuration; {
-	case d == 0:
+// printableUpTo reports whether s is printable and has at most limit bytes.
+func printableUpTo(s string, limit int) bool { return len(s) <= limit && printable(s) }
+
+// inRange reports whether v lies between lowest and highest, both included.
+func inRange[T cmp.Ordered](v, lowest, highest T) bool { return v >= lowest && v <= highest }
+
+func (t *Task) validateMaxRunDuration(kind JobType) error {
+	d := t.MaxRunDuration
+	if d == 0 {
+		return nil
+	}
+	switch {
 	case !kind.Completes():
 		return errorAt("max_run_duration",
 			"max_run_duration is only allowed in batch and sysbatch jobs: a %s job runs until it is stopped", kind)
 	case d < time.Second || d > maxRun:
 		return outOfRange("max_run_duration", time.Second, maxRun, d)
 	}
+	return nil
+}
+
+func (t *Task) validateParallel(kind JobType) error {
+	if t.Parallel == 0 {
+		return nil
+	}
 	switch {
-	case t.Parallel == 0:
 	case kind != JobBatch:
 		return errorAt("parallel", `parallel needs type = "batch". To limit an update, use max_parallel in the update block`)
 	case t.Parallel < 0 || t.Parallel > MaxArray:
 		return outOfRange("parallel", 1, MaxArray, t.Parallel)
 	case t.Count > MaxArray:
 		return errLargeArray(t.Count)
+	}
+	return nil
+}
+
+// validateKind rejects settings that the job type does not support.
+func (t *Task) validateKind(kind JobType) error {
+	if err := t.validateMaxRunDuration(kind); err != nil {
+		return err
+	}
+	if err := t.validateParallel(kind); err != nil {
+		return err
 	}
 	if err := t.Disconnect.validateFor(kind); err != nil {
 		return in("disconnect", err)
@@ -367,7 +421,7 @@ func (t *Task) validateShutdown() error {
 	if t.ShutdownDelay < 0 || t.ShutdownDelay > maxTimeout {
 		return outOfRange("shutdown_delay", 0, maxTimeout, t.ShutdownDelay)
 	}
-	if t.Drain != nil && (*t.Drain < 0 || *t.Drain > maxTimeout) {
+	if t.Drain != nil && !inRange(*t.Drain, 0, maxTimeout) {
 		return outOfRange("drain", 0, maxTimeout, *t.Drain)
 	}
 	if t.KillSignal != "" && !slices.Contains(KillSignals(), t.KillSignal) {

@@ -65,8 +65,9 @@ func (c Constraint) validateDevice() error {
 // CheckDeviceAttribute checks the name of a device attribute; see DeviceGroup.Attribute.
 func CheckDeviceAttribute(name string) error {
 	key, ok := strings.CutPrefix(name, "device.")
+	emptyKey := ok && key == ""
 	switch {
-	case len(name) > maxKey || !printable(name) || (ok && key == ""):
+	case emptyKey || !printableUpTo(name, maxKey):
 		return fmt.Errorf("invalid attribute %.80q", name)
 	case !ok && !strings.Contains(name, "."):
 		return fmt.Errorf("unknown attribute %.80q; did you mean device.%.80s?", name, name)
@@ -119,7 +120,7 @@ func (g *DeviceGroup) check() error {
 		return fmt.Errorf("the type %w", err)
 	}
 	switch {
-	case len(g.Model) > maxDeviceText || !printable(g.Model):
+	case !printableUpTo(g.Model, maxDeviceText):
 		return fmt.Errorf("model must be at most %d bytes of printable text, got %.80q", maxDeviceText, g.Model)
 	case len(g.IDs) == 0 || len(g.IDs) > MaxDevices:
 		return fmt.Errorf("the number of IDs must be between 1 and %d, got %d", MaxDevices, len(g.IDs))
@@ -128,7 +129,7 @@ func (g *DeviceGroup) check() error {
 	}
 	for _, id := range g.IDs {
 		// IDs must not contain separators because they are passed to programs as a comma-separated list.
-		if id == "" || len(id) > maxDeviceText || strings.ContainsAny(id, ", \t") || !printable(id) {
+		if id == "" || !printableUpTo(id, maxDeviceText) || strings.ContainsAny(id, ", \t") {
 			return fmt.Errorf(
 				"IDs must be 1 to %d bytes long and must not contain commas or spaces, got %.80q", maxDeviceText, id)
 		}

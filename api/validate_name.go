@@ -25,7 +25,8 @@ func CheckName(name string) error {
 	for i := range len(name) {
 		c := name[i]
 		alphanumeric := (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9')
-		if !alphanumeric && (c != '-' || i == 0 || i == len(name)-1) {
+		innerHyphen := c == '-' && i > 0 && i < len(name)-1
+		if !alphanumeric && !innerHyphen {
 			return fmt.Errorf(
 				"must contain only lowercase letters, digits and hyphens, and must not start or end with a hyphen")
 		}
@@ -39,7 +40,9 @@ func CheckNamespace(namespace string) error { return checkName("namespace", name
 // CheckQualifiedName is like CheckName, but accepts a namespace prefix.
 func CheckQualifiedName(name string) error {
 	namespace, rest := SplitName(name)
-	if rest != name && (namespace == "" || rest == "" || strings.Contains(rest, ":")) {
+	qualified := rest != name
+	hasTwoParts := namespace != "" && rest != "" && !strings.Contains(rest, ":")
+	if qualified && !hasTwoParts {
 		return fmt.Errorf("must have the form name or namespace:name")
 	}
 	if err := CheckName(namespace); err != nil {

@@ -51,7 +51,7 @@ func (a Affinity) validate() error {
 	switch {
 	case a.Operator == OpDistinctHosts:
 		return errorAt("operator", "distinct_hosts is only allowed in constraints: use spread instead")
-	case a.Weight < -maxPercentage || a.Weight > maxPercentage || a.Weight == 0:
+	case a.Weight == 0 || !inRange(a.Weight, -maxPercentage, maxPercentage):
 		return errorAt("weight", "weight must be nonzero and between -100 and 100, got %d", a.Weight)
 	}
 	return Constraint{a.Attribute, a.Operator, a.Value}.Validate()
@@ -74,6 +74,7 @@ func (c Constraint) validate(check func(name string) error) error {
 	if err := check(c.Attribute); err != nil {
 		return errorAt("attribute", "%w", err)
 	}
+	valueOptional := c.Operator == OpIsSet || c.Operator == OpEqual || c.Operator == OpNotEqual
 	switch {
 	case slices.ContainsFunc(RuntimeRoots(), func(root string) bool { return strings.Contains(c.Value, "${"+root) }):
 		return errorAt("value",
@@ -81,7 +82,7 @@ func (c Constraint) validate(check func(name string) error) error {
 			c.Value)
 	case len(c.Value) > maxPattern:
 		return errorAt("value", "value must be at most %d bytes, got %d", maxPattern, len(c.Value))
-	case c.Value == "" && c.Operator != OpIsSet && c.Operator != OpEqual && c.Operator != OpNotEqual:
+	case c.Value == "" && !valueOptional:
 		return errorAt("value", "value is required for operator %s", c.Operator)
 	case c.Operator == OpRegexp:
 		if PatternSize(c.Value) > MaxPatternSize {

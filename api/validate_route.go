@@ -62,8 +62,10 @@ func (r *Route) validatePattern() error {
 	if name := strings.TrimPrefix(r.Host, "*."); !strings.Contains(name, ".") && name != "localhost" {
 		return errorAt("", "host %[1]q has no domain: use a name such as %[1]s.example.com or %[1]s.localhost", r.Host)
 	}
+	if r.Path == "" {
+		return nil
+	}
 	switch {
-	case r.Path == "":
 	case strings.Contains(r.Path, "*"):
 		return errorAt("", "invalid path %.80q: remove the *, because paths are matched by prefix", r.Path)
 	case len(r.Path) > maxKey || path.Clean("/"+r.Path) != r.Path ||
@@ -79,11 +81,11 @@ func (r *Route) validateOptions() error {
 	switch {
 	case r.Protocol != "" && r.Protocol != RouteH2C && r.Protocol != RouteHTTPS:
 		return notOneOf("protocol", r.Protocol, routeHTTP, RouteHTTPS, RouteH2C)
-	case r.Timeout != 0 && (r.Timeout < time.Second || r.Timeout > maxTimeout):
+	case r.Timeout != 0 && !inRange(r.Timeout, time.Second, maxTimeout):
 		return outOfRange("timeout", time.Second, maxTimeout, r.Timeout)
 	case r.TLS != "" && checkBareSecretName(r.TLS) != nil:
 		return errorAt("tls", `invalid tls %.80q: must be "auto", "off" or the name of a certificate`, r.TLS)
-	case r.Canary != nil && !(*r.Canary >= 0 && *r.Canary <= maxPercentage):
+	case r.Canary != nil && !inRange(*r.Canary, 0, maxPercentage):
 		return errorAt("canary", "canary must be between 0%% and 100%%, got %v%%", *r.Canary)
 	case r.Strip && r.Path == "":
 		return errorAt("strip", `"strip" requires a path, such as route "%s/shop"`, r.Host)
@@ -95,7 +97,8 @@ func (r *Route) validateDestination(t *Task) error {
 	if r.Redirect != "" {
 		return r.validateRedirect()
 	}
-	if t.IsUDP(r.Port) || (len(t.Ports) > 0 && len(t.tcpPorts()) == 0) {
+	onlyUDP := len(t.Ports) > 0 && len(t.tcpPorts()) == 0
+	if onlyUDP || t.IsUDP(r.Port) {
 		return errorAt("port", "a route requires a TCP port: use expose for UDP")
 	}
 	return checkPortLabel("a route", r.Port, t.tcpPorts())
@@ -111,8 +114,8 @@ func (r *Route) validateRedirect() error {
 		}
 	}
 	u, err := url.Parse(r.Redirect)
-	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Hostname() == "" || u.User != nil ||
-		len(r.Redirect) > maxText || strings.ContainsAny(r.Redirect, "?# ") || !printable(r.Redirect) {
+	plainText := printableUpTo(r.Redirect, maxText) && !strings.ContainsAny(r.Redirect, "?# ")
+	if err != nil || !plainText || !isWebURL(u) || u.User != nil {
 		return errorAt("redirect", "invalid redirect %.80q: use a URL without a query, such as https://example.com",
 			r.Redirect)
 	}
@@ -149,6 +152,12 @@ func checkRouteHeaders(key string, headers map[string]string) error {
 }
 
 const alphanumerics = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+
+// isWebURL reports whether u is an HTTP or HTTPS URL with a host.
+func isWebURL(u *url.URL) bool {
+	web := u.Scheme == "http" || u.Scheme == "https"
+	return web && u.Hostname() != ""
+}
 
 // isHTTPToken reports whether s is a valid method or header name (RFC 9110, section 5.6.2).
 func isHTTPToken(s string) bool {

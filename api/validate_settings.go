@@ -34,7 +34,8 @@ func (s *Settings) Complete(current *Settings) error {
 	s.canonicalize()
 	stored := current.Credentials()
 	*s = *s.ReplaceCredentials(func(place string, c Credential) Credential {
-		if (c == "" || c == RedactedValue) && stored[place] != "" {
+		leftOut := c == "" || c == RedactedValue
+		if leftOut && stored[place] != "" {
 			return stored[place]
 		}
 		return c
@@ -210,10 +211,12 @@ func unknownEvent(name string, known []NotifyEvent) error {
 
 func (a ACMESettings) check() error {
 	u, err := url.Parse(a.Directory)
+	isHTTPS := err == nil && u.Scheme == "https" && u.Host != ""
+	isEmail := strings.Count(a.Email, "@") == 1 && !strings.ContainsAny(a.Email, " ,:<>")
 	switch {
-	case a.Directory != "" && (err != nil || u.Scheme != "https" || u.Host == ""):
+	case a.Directory != "" && !isHTTPS:
 		return fmt.Errorf(`"directory" must be an https:// URL, got %.120q`, a.Directory)
-	case a.Email != "" && (strings.Count(a.Email, "@") != 1 || strings.ContainsAny(a.Email, " ,:<>")):
+	case a.Email != "" && !isEmail:
 		return fmt.Errorf("email must be an address such as ops@example.com, got %.120q", a.Email)
 	}
 	for _, resolver := range a.ResolverAddresses() {
@@ -300,22 +303,25 @@ func (s *Settings) checkOIDC() error {
 // IsLoopbackURL reports whether u is a plain HTTP URL that doesn't leave the machine.
 func IsLoopbackURL(u *url.URL) bool {
 	ip, _ := netip.ParseAddr(u.Hostname())
-	return u.Scheme == "http" && (u.Hostname() == "localhost" || ip.IsLoopback())
+	loopback := u.Hostname() == "localhost" || ip.IsLoopback()
+	return u.Scheme == "http" && loopback
 }
 
 // IsProtectedURL reports whether requests for u are safe from the network.
 func IsProtectedURL(u *url.URL) bool {
-	return (u.Scheme == "https" && u.Host != "") || IsLoopbackURL(u)
+	encrypted := u.Scheme == "https" && u.Host != ""
+	return encrypted || IsLoopbackURL(u)
 }
 
 func (p OIDCProvider) check(earlier []OIDCProvider) error {
 	u, err := url.Parse(p.Issuer)
+	hasClientSettings := p.ClientSecret != "" || p.Scopes != nil
 	switch {
 	case err != nil || !IsProtectedURL(u) || u.User != nil || strings.ContainsAny(p.Issuer, "?#"):
 		return errors.New("issuer must be an https:// URL, such as https://accounts.google.com")
 	case (p.ClientID == "") == (p.Audience == ""):
 		return errors.New("set either client_id, for people, or audience, for pipelines")
-	case p.Audience != "" && (p.ClientSecret != "" || p.Scopes != nil):
+	case p.Audience != "" && hasClientSettings:
 		return errors.New("client_secret and scopes are only allowed with client_id")
 	case p.ClientSecret == RedactedValue:
 		return missingCredential("client_secret")

@@ -27,7 +27,8 @@ func CheckVolumes(volumes []NodeVolume) error {
 		if err := v.Namespaces.Check(); err != nil {
 			return Errorf(CodeInvalid, "volume %q: %w", v.Name, err)
 		}
-		if err := checkDirectory(v.Path); err != nil && !(v.System && v.Path == "/") {
+		systemRoot := v.System && v.Path == "/"
+		if err := checkDirectory(v.Path); err != nil && !systemRoot {
 			return Errorf(CodeInvalid, "volume %q: path %.80q %w", v.Name, v.Path, err)
 		}
 		if i > 0 && cmp.Compare(volumes[i-1].Name, v.Name) >= 0 {
@@ -45,7 +46,7 @@ func checkDirectory(text string) error {
 		return fmt.Errorf("must be a normalized absolute path, such as /srv/data")
 	case text == "/":
 		return fmt.Errorf("must not be the root directory")
-	case len(text) > maxText || strings.ContainsAny(text, ":,") || !printable(text):
+	case !printableUpTo(text, maxText) || strings.ContainsAny(text, ":,"):
 		return fmt.Errorf("must be at most %d bytes of printable text without colons or commas", maxText)
 	}
 	return nil
@@ -120,7 +121,10 @@ func (r *VolumeRequest) validate(driver string) error {
 
 // agreesWith reports whether one task can have both mounts of a volume.
 func (r *VolumeRequest) agreesWith(o VolumeRequest) bool {
-	return r.Reads() || o.Reads() || (r.Access == o.Access && r.Replicated == o.Replicated)
+	if r.Reads() || o.Reads() {
+		return true
+	}
+	return r.Access == o.Access && r.Replicated == o.Replicated
 }
 
 func (r *VolumeRequest) validateFiles(driver string) error {

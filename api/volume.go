@@ -210,7 +210,12 @@ const AttrRestic = "volume.restic"
 func (r *VolumeRequest) Own() bool { return r.Kind == VolumeOwn || r.Kind == VolumePerNode }
 
 // Creates reports whether a node that lacks the volume creates it when the instance starts.
-func (r *VolumeRequest) Creates() bool { return r.Own() && (!r.Reads() || r.Bound) }
+func (r *VolumeRequest) Creates() bool {
+	if !r.Own() {
+		return false
+	}
+	return !r.Reads() || r.Bound
+}
 
 // AsDeclared returns the source as the task file has it.
 func (r *VolumeRequest) AsDeclared() string { return cmp.Or(r.Declared, r.Source) }
@@ -225,10 +230,13 @@ func (r VolumeRequest) ForEachSlot() bool {
 	return r.Kind == VolumeOwn && r.Access == AccessSingleWriter && r.Slot == 0
 }
 
-// ForSlot returns the task with the names of the volumes that one of its instances uses. As it is stored, it has those
-// of the first. The result is t itself if there is no difference. t may be nil.
+// ForSlot returns the task with the names of the volumes that one of its instances uses. The stored task has those of
+// the first instance. The result is t itself if there is no difference. t may be nil.
 func (t *Task) ForSlot(slot uint32) *Task {
-	if slot == 0 || t == nil || !slices.ContainsFunc(t.Volumes, VolumeRequest.ForEachSlot) {
+	if slot == 0 || t == nil {
+		return t
+	}
+	if !slices.ContainsFunc(t.Volumes, VolumeRequest.ForEachSlot) {
 		return t
 	}
 	own := *t
@@ -244,7 +252,10 @@ func (t *Task) ForSlot(slot uint32) *Task {
 
 // ForSlot applies Task.ForSlot to all tasks. j may be nil.
 func (j *Job) ForSlot(slot uint32) *Job {
-	if slot == 0 || j == nil || !slices.ContainsFunc(j.Tasks, func(t *Task) bool { return t.ForSlot(slot) != t }) {
+	if slot == 0 || j == nil {
+		return j
+	}
+	if !slices.ContainsFunc(j.Tasks, func(t *Task) bool { return t.ForSlot(slot) != t }) {
 		return j
 	}
 	own := *j

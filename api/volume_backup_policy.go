@@ -114,8 +114,11 @@ func (r *VolumeRequest) validateBackup(kind JobType) error {
 }
 
 func (r *VolumeRequest) validateContinuous(kind JobType) error {
-	switch p := r.Backup; {
-	case p.Continuous == "":
+	p := r.Backup
+	if p.Continuous == "" {
+		return nil
+	}
+	switch {
 	case p.Continuous != "postgres":
 		return errorAt("continuous", `continuous must be "postgres", got %.40q: for other programs, remove it`,
 			p.Continuous)

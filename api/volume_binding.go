@@ -65,8 +65,13 @@ func (t *Task) UseOf(volume string) (u VolumeUse) {
 			}
 		}
 		u.Mounts = append(u.Mounts, m)
-		u.BackedUp = u.BackedUp || r.Backup != nil
-		u.Continuous = u.Continuous || (r.Backup != nil && r.Backup.Continuous != "")
+		if r.Backup == nil {
+			continue
+		}
+		u.BackedUp = true
+		if r.Backup.Continuous != "" {
+			u.Continuous = true
+		}
 	}
 	return u
 }
@@ -90,7 +95,10 @@ func (b *VolumeBinding) Instance() string {
 // Allows reports whether the binding allows the slot to run on n. It may return true even if the volume is currently
 // missing from n.
 func (b *VolumeBinding) Allows(n *Node) bool {
-	return n.ID == b.NodeID && (b.State != CopyMissing || n.Volume(b.Volume) == nil)
+	if n.ID != b.NodeID {
+		return false
+	}
+	return b.State != CopyMissing || n.Volume(b.Volume) == nil
 }
 
 // Lacks returns the reason the slot cannot run on n, or "" if the binding allows it.
@@ -116,10 +124,18 @@ func (j *Job) VolumeOwner() string { return cmp.Or(j.Parent, j.Name) }
 // holds the data. Jobs that run on every node don't need bindings because their instances never move. See also
 // VolumeRequest.Bound.
 func (j *Job) BoundClaims(t *Task) []VolumeRequest {
-	if j.Type.EveryNode() || (j.OneOff != nil && j.OneOff.NoBindings) {
+	if !j.usesBindings() {
 		return nil
 	}
 	return slices.DeleteFunc(VolumeClaims(t.Volumes), func(r VolumeRequest) bool { return r.Reads() && !r.Bound })
+}
+
+// usesBindings reports whether the job's slots get bound to the nodes that hold their data.
+func (j *Job) usesBindings() bool {
+	if j.Type.EveryNode() {
+		return false
+	}
+	return j.OneOff == nil || !j.OneOff.NoBindings
 }
 
 // BoundVolumes returns the names of the volumes in BoundClaims.

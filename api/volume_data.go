@@ -47,7 +47,10 @@ func (d *VolumeData) RestoreCommand() string {
 // LastGoodBackup returns the store with the latest backup that is not known to be damaged, or nil if there is none.
 func LastGoodBackup(stores []VolumeBackupStatus) (best *VolumeBackupStatus) {
 	for i, s := range stores {
-		if s.Damage == "" && !s.LastGood.IsZero() && (best == nil || s.LastGood.After(best.LastGood)) {
+		if s.Damage != "" || s.LastGood.IsZero() {
+			continue
+		}
+		if best == nil || s.LastGood.After(best.LastGood) {
 			best = &stores[i]
 		}
 	}
@@ -64,11 +67,15 @@ func RestorePoint(stores []VolumeBackupStatus) (at time.Time, current bool) {
 		if s.LastGood.After(at) {
 			at = s.LastGood
 		}
-		if l := s.Log; l != nil && !l.Since.IsZero() {
-			current = current || l.Until.IsZero()
-			if l.Until.After(at) {
-				at = l.Until
-			}
+		l := s.Log
+		if l == nil || l.Since.IsZero() {
+			continue
+		}
+		if l.Until.IsZero() {
+			current = true
+		}
+		if l.Until.After(at) {
+			at = l.Until
 		}
 	}
 	return at, current

@@ -50,8 +50,9 @@ func CheckVolumeName(name string) error {
 func splitVolumeName(name string) (parts [4]string, slot uint32, _ error) {
 	first, number, _ := strings.Cut(name, ".")
 	_, _ = fmt.Sscan(number, &slot)
-	if slotVolume(first, slot) != name || !strings.Contains(first, "_") || strings.Contains(first, "__") {
-		first = name // The dot is not that of an instance, and CheckName refuses it.
+	hasJob := strings.Contains(first, "_") && !strings.Contains(first, "__")
+	if !hasJob || slotVolume(first, slot) != name {
+		first = name // Any dot in it doesn't start an instance's number, so CheckName refuses it.
 	}
 	n := copy(parts[:], strings.SplitN(first, "_", len(parts)))
 	for i, part := range parts[:n] {
@@ -98,6 +99,12 @@ func (l VolumeLabel) Fits(name string) bool {
 	if CheckName(ShortName(l.Owner)) != nil || CheckVolumeName(l.Source) != nil {
 		return false
 	}
+	if l.Kind == VolumeOffered {
+		return true
+	}
 	asked, err := AskedVolume(NamespaceOf(l.Owner), name)
-	return l.Kind == VolumeOffered || (err == nil && asked.Name == name && asked.Label.Kind == l.Kind)
+	if err != nil {
+		return false
+	}
+	return asked.Name == name && asked.Label.Kind == l.Kind
 }

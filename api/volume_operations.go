@@ -32,7 +32,10 @@ type VolumeLocation struct {
 // prefixes don't match, because they could collide with other nodes' names.
 func (l VolumeLocation) Matches(id, name string) bool {
 	const shortID = 8
-	return l.Node == "" || l.Node == name || (len(l.Node) >= shortID && strings.HasPrefix(id, l.Node))
+	if l.Node == "" || l.Node == name {
+		return true
+	}
+	return len(l.Node) >= shortID && strings.HasPrefix(id, l.Node)
 }
 
 // VolumeOrder is a request to create a volume.
@@ -159,6 +162,13 @@ func (m *VolumeMove) Locks(node string) bool {
 	if m.Backup != nil && m.Stage == MoveSwitched {
 		return node == m.To // The other copy is among its node's SpareCopies.
 	}
-	return (node == m.From && (m.Undecided() || m.Stage == MoveSwitched)) ||
-		(node == m.To && (m.Undecided() || m.Stage == MoveReverting))
+	switch {
+	case m.Undecided():
+		return node == m.From || node == m.To
+	case m.Stage == MoveSwitched:
+		return node == m.From
+	case m.Stage == MoveReverting:
+		return node == m.To
+	}
+	return false
 }

@@ -31,12 +31,9 @@ func (e exceptions) check(t *testing.T, list string, problems map[string]string)
 	}
 }
 
-const notYet = "not cleaned up yet"
-
 const maxDecisions = 20
 
 var complexFunctions = exceptions{
-	"api validateProgram":      notYet,
 	"client/driver/docker set": "one case for each option",
 }
 
