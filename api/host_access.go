@@ -36,7 +36,7 @@ func IsTimeZoneMount(entry string) bool {
 func HostSettings(config map[string]any) (settings []string) {
 	for _, option := range sortedKeys(config) {
 		for _, value := range optionEntries(config[option]) {
-			if !harmless(option, value) {
+			if !isHarmlessOption(option, value) {
 				settings = append(settings, strings.TrimSuffix(option+" "+shortSetting(value), " true"))
 			}
 		}
@@ -66,7 +66,7 @@ func optionEntries(value any) []string {
 	return []string{fmt.Sprint(value)}
 }
 
-func harmless(option, value string) bool {
+func isHarmlessOption(option, value string) bool {
 	switch option {
 	case "allow_setuid", "cap_drop", "container_name", "cpuset", "dns", "dns_options", "dns_search", "domainname",
 		"entrypoint", "extra_hosts", "force_pull", "group_add", "hostname", "init", "labels", "log_max_files",

@@ -51,16 +51,16 @@ func (n Network) Prefix() netip.Prefix {
 }
 
 // Containers returns the part of the range from which each client on a machine takes the subnet of its bridge.
-func (n Network) Containers() netip.Prefix { return n.part(2, 0) }
+func (n Network) Containers() netip.Prefix { return n.subnet(2, 0) }
 
 // Nodes returns the part of the range that has the nodes' private addresses.
-func (n Network) Nodes() netip.Prefix { return n.part(2, 1) }
+func (n Network) Nodes() netip.Prefix { return n.subnet(2, 1) }
 
 // Services returns the part of the range that has the addresses of services and slots.
-func (n Network) Services() netip.Prefix { return n.part(1, 1) }
+func (n Network) Services() netip.Prefix { return n.subnet(1, 1) }
 
-// part divides the range into 2^bits parts and returns one of them.
-func (n Network) part(bits int, index uint32) netip.Prefix {
+// subnet divides the range into 2^bits parts and returns one of them.
+func (n Network) subnet(bits int, index uint32) netip.Prefix {
 	r := n.Prefix()
 	return netip.PrefixFrom(AddressAt(r, index*(PrefixSize(r)>>bits)), r.Bits()+bits)
 }

@@ -97,7 +97,8 @@ func (j *Job) ConsoleJob(t *Task, r *ConsoleRequest) *Job {
 	}
 	if j.AutoVolumes { // See ExecRequest.AsArgs.
 		c.Command, c.Args = t.Command, t.Args
-		c.SensitiveValues = c.SensitiveValues.with(t.SensitiveValues, "command").with(t.SensitiveValues, "args[")
+		c.SensitiveValues = c.SensitiveValues.withPrefixed(t.SensitiveValues, "command")
+		c.SensitiveValues = c.SensitiveValues.withPrefixed(t.SensitiveValues, "args[")
 	}
 	if r.Memory > 0 {
 		c.Resources = oneOffResources(r.Memory)
@@ -127,7 +128,7 @@ func (t *Task) oneOffTask() *Task {
 	c.Artifacts = t.Artifacts
 	c.SecretFiles = t.SecretFiles
 	c.Config = t.Config
-	c.SensitiveValues = t.SensitiveValues.ofConfig()
+	c.SensitiveValues = t.SensitiveValues.configValues()
 	c.User = t.User
 	c.WorkDir = t.WorkDir
 	c.Meta = t.Meta

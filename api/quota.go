@@ -195,22 +195,23 @@ func coversHost(entry, host string) bool {
 // ReservedFrom returns a host that a route's host matches, and that q assigns more narrowly than the claimant's quota
 // does, or "". Namespaces with the same entry share it.
 func (q Quota) ReservedFrom(claimant Quota, host string) string {
-	if q.assignment(host) > claimant.assignment(host) {
+	if q.hostSpecificity(host) > claimant.hostSpecificity(host) {
 		return host
 	}
 	if q.Hosts == nil || !IsWildcardHost(host) {
 		return ""
 	}
 	for _, entry := range *q.Hosts {
-		if WildcardFor(entry) == host && q.assignment(entry) > claimant.assignment(entry) {
+		if WildcardFor(entry) == host && q.hostSpecificity(entry) > claimant.hostSpecificity(entry) {
 			return entry
 		}
 	}
 	return ""
 }
 
-// assignment returns how many characters of a host the narrowest entry of q spells out, or 0 if none covers it.
-func (q Quota) assignment(host string) (most int) {
+// hostSpecificity returns how many characters of a host the narrowest entry of q spells out, or 0 if none covers
+// it.
+func (q Quota) hostSpecificity(host string) (most int) {
 	if q.PreviewDomain != "" && WildcardFor(host) == "*."+q.PreviewDomain {
 		most = len("." + q.PreviewDomain)
 	}

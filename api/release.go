@@ -56,7 +56,7 @@ func (t *Task) releaseTask() *Task {
 	r, c := t.Release, t.oneOffTask()
 	c.Command = r.Command
 	c.Args = r.Args
-	c.SensitiveValues = c.SensitiveValues.with(r.SensitiveValues, "")
+	c.SensitiveValues = c.SensitiveValues.withPrefixed(r.SensitiveValues, "")
 	c.MaxRunDuration = cmp.Or(r.Timeout, DefaultReleaseTimeout)
 	// A migration may well finish while its node can't reach the servers.
 	c.Disconnect = Disconnect{LostAfter: c.MaxRunDuration, Reconcile: ReconcileOriginal}

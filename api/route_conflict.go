@@ -154,7 +154,7 @@ func (s *RouteClaimSet) Add(claims ...RouteClaim) error {
 		s.byHost[c.Host] = c
 		wildcard := WildcardFor(c.Host)
 		have := s.byWildcard[wildcard]
-		secondNamespace := len(have) == 1 && c.foreignTo(have[0])
+		secondNamespace := len(have) == 1 && c.inOtherNamespaceThan(have[0])
 		if len(have) == 0 || secondNamespace {
 			s.byWildcard[wildcard] = append(have, c)
 		}
@@ -175,20 +175,20 @@ func (s *RouteClaimSet) Conflict(c RouteClaim) (RouteClaim, bool) {
 
 // SharedHost returns a claim of another namespace that can match the same host as c.
 func (s *RouteClaimSet) SharedHost(c RouteClaim) (RouteClaim, bool) {
-	if other, ok := s.byHost[c.Host]; ok && c.foreignTo(other) {
+	if other, ok := s.byHost[c.Host]; ok && c.inOtherNamespaceThan(other) {
 		return other, true
 	}
-	if other, ok := s.byHost[WildcardFor(c.Host)]; ok && c.foreignTo(other) {
+	if other, ok := s.byHost[WildcardFor(c.Host)]; ok && c.inOtherNamespaceThan(other) {
 		return other, true
 	}
 	for _, other := range s.byWildcard[c.Host] {
-		if c.foreignTo(other) {
+		if c.inOtherNamespaceThan(other) {
 			return other, true
 		}
 	}
 	return RouteClaim{}, false
 }
 
-func (c RouteClaim) foreignTo(other RouteClaim) bool {
+func (c RouteClaim) inOtherNamespaceThan(other RouteClaim) bool {
 	return NamespaceOf(c.Job) != NamespaceOf(other.Job)
 }

@@ -53,13 +53,13 @@ func (s SensitiveValues) Config(config map[string]any) map[string]any {
 	return config
 }
 
-// ofConfig returns the values that belong to the driver's options.
-func (s SensitiveValues) ofConfig() SensitiveValues {
-	return SensitiveValues(nil).with(s, "config.")
+// configValues returns the values that belong to the driver's options.
+func (s SensitiveValues) configValues() SensitiveValues {
+	return SensitiveValues(nil).withPrefixed(s, "config.")
 }
 
-// with adds the other values whose keys have the prefix. Like append, it may change s.
-func (s SensitiveValues) with(other SensitiveValues, prefix string) SensitiveValues {
+// withPrefixed adds the other values whose keys have the prefix. Like append, it may change s.
+func (s SensitiveValues) withPrefixed(other SensitiveValues, prefix string) SensitiveValues {
 	for _, field := range sortedKeys(other) {
 		if !strings.HasPrefix(field, prefix) {
 			continue

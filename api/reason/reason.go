@@ -136,9 +136,9 @@ func FromText(text string) Reason {
 
 // Limit truncates r to at most size bytes. It drops trailing parts first, then truncates the arguments of the
 // last remaining part if necessary.
-func Limit(r Reason, size int) Reason { return limit(r, size, MaxDepth) }
+func Limit(r Reason, size int) Reason { return truncate(r, size, MaxDepth) }
 
-func limit(r Reason, size, depth int) Reason {
+func truncate(r Reason, size, depth int) Reason {
 	if len(r) <= size {
 		return r
 	}
@@ -164,7 +164,7 @@ func limit(r Reason, size, depth int) Reason {
 		for i, arg := range part.Args {
 			part.Args[i] = brief.Text(arg, room)
 			if nested, ok := As(arg); ok {
-				part.Args[i] = string(limit(nested, room, depth-1))
+				part.Args[i] = string(truncate(nested, room, depth-1))
 			}
 			args[i] = part.Args[i]
 		}
@@ -173,8 +173,8 @@ func limit(r Reason, size, depth int) Reason {
 	return r
 }
 
-// pick returns the parts of r that are of the given kinds, or else those that are not.
-func pick(r Reason, kinds []Kind, matching bool) Reason {
+// filterParts returns the parts of r that are of the given kinds, or else those that are not.
+func filterParts(r Reason, kinds []Kind, matching bool) Reason {
 	var kept strings.Builder
 	for part := range strings.SplitAfterSeq(string(r), string(partEnd)) {
 		code, _, _ := strings.Cut(strings.TrimSuffix(part, string(partEnd)), string(argStart))
@@ -186,10 +186,10 @@ func pick(r Reason, kinds []Kind, matching bool) Reason {
 }
 
 // Only returns the parts of r that are of the given kinds.
-func Only(r Reason, kinds ...Kind) Reason { return pick(r, kinds, true) }
+func Only(r Reason, kinds ...Kind) Reason { return filterParts(r, kinds, true) }
 
 // Without returns r without the parts of the given kinds.
-func Without(r Reason, kinds ...Kind) Reason { return pick(r, kinds, false) }
+func Without(r Reason, kinds ...Kind) Reason { return filterParts(r, kinds, false) }
 
 // Has reports whether r has a part of any of the given kinds.
 func Has(r Reason, kinds ...Kind) bool { return Only(r, kinds...) != "" }

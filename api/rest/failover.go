@@ -150,7 +150,7 @@ func (t *failoverTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	go func() {
 		for signal.Pause(ctx, probeAfter) {
 			if s := used.Load(); s != nil && t.list.frozen(s) {
-				t.leave(s, pool)
+				t.failOverFrom(s, pool)
 				// Any other request, such as a restore, may be what keeps the server so busy.
 				if repeatable(r.Method, r.URL.EscapedPath()) {
 					cancel(errFrozen)
@@ -165,14 +165,15 @@ func (t *failoverTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return resp, err
 	}
 	if resp.StatusCode == http.StatusServiceUnavailable {
-		t.leave(used.Load(), pool)
+		t.failOverFrom(used.Load(), pool)
 	}
 	resp.Body = watchedBody{resp.Body, cancel}
 	return resp, nil
 }
 
-// leave moves on to the server after s. Of all the requests that fail in one pool, only the first has an effect.
-func (t *failoverTransport) leave(s *server, pool int64) {
+// failOverFrom moves on to the server after s. Of all the requests that fail in one pool, only the first has an
+// effect.
+func (t *failoverTransport) failOverFrom(s *server, pool int64) {
 	if t.pool.CompareAndSwap(pool, pool+1) {
 		t.list.preferred.Store(int32((slices.Index(t.list.servers, s) + 1) % len(t.list.servers)))
 		t.next.CloseIdleConnections()

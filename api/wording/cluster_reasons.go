@@ -136,8 +136,10 @@ var clusterPhrases = map[reason.Kind]func(a arguments) string{
 		return "driver " + a.text(1) + " is unhealthy" +
 			a.because(2)
 	},
-	reason.Deployment:  deployment,
-	reason.NodeDrained: func(a arguments) string { return "node " + a.text(1) + " drained" + a.who(2, 3) },
+	reason.Deployment: deployment,
+	reason.NodeDrained: func(a arguments) string {
+		return "node " + a.text(1) + " drained" + a.byUserWithMessage(2, 3)
+	},
 	reason.DrainForced: func(a arguments) string {
 		text := "node " + a.text(1) + " drained"
 		if by := a.text(2); by != "" {
@@ -150,7 +152,7 @@ var clusterPhrases = map[reason.Kind]func(a arguments) string{
 		return text
 	},
 	reason.Rebalanced: func(a arguments) string {
-		return "rebalanced" + a.who(3, 4) + ": moved from " + a.text(1) + " to " + a.text(2)
+		return "rebalanced" + a.byUserWithMessage(3, 4) + ": moved from " + a.text(1) + " to " + a.text(2)
 	},
 	reason.DevicesChanged: func(a arguments) string {
 		return "devices changed from " + a.text(2) + " to " + a.text(1)

@@ -52,19 +52,19 @@ func describe(m *model.TimelineEntry, nodes []string) (what, why string) {
 	detail := Reason(m.Detail)
 	switch m.Type.Topic() {
 	case api.TopicNode:
-		return "node " + strings.Join(nodes, ", ") + " " + nodeVerbs[m.Type] + by(m), detail
+		return "node " + strings.Join(nodes, ", ") + " " + nodeVerbs[m.Type] + byUser(m), detail
 	case api.TopicAllocation:
 		return describeInstances(m, nodes, detail)
 	}
 	switch m.Type {
 	case model.EventSubmitted:
-		return fmt.Sprintf("version %d submitted%s", m.Version, by(m)), detail
+		return fmt.Sprintf("version %d submitted%s", m.Version, byUser(m)), detail
 	case model.EventScaled:
-		return "scaled " + detail + by(m), ""
+		return "scaled " + detail + byUser(m), ""
 	case model.EventStopped:
-		return "job stopped" + by(m), ""
+		return "job stopped" + byUser(m), ""
 	case model.EventPurged:
-		return "job purged" + by(m), ""
+		return "job purged" + byUser(m), ""
 	case model.EventEvalCreated:
 		return "evaluation created", causeText(m)
 	case model.EventEvaluated:
@@ -78,9 +78,9 @@ func describe(m *model.TimelineEntry, nodes []string) (what, why string) {
 	// remaining parts say why.
 	parts := reasonTexts(m.Detail)
 	if len(parts) == 0 {
-		return m.Type.String() + by(m), ""
+		return m.Type.String() + byUser(m), ""
 	}
-	return parts[0] + by(m), strings.Join(parts[1:], "; ")
+	return parts[0] + byUser(m), strings.Join(parts[1:], "; ")
 }
 
 var nodeVerbs = map[model.EventType]string{
@@ -105,14 +105,14 @@ func describeInstances(m *model.TimelineEntry, nodes []string, detail string) (w
 		if times := repeats(m); times != "" {
 			return who + " became " + health + times
 		}
-		if m.Incomplete&model.GapSlots == 0 && distinct(m) == 1 {
+		if m.Incomplete&model.GapSlots == 0 && distinctInstances(m) == 1 {
 			return who + " is " + health
 		}
 		return who + " are " + health
 	}
 	switch m.Type {
 	case model.EventStopRequested:
-		return "replacement of " + who + " requested" + by(m), ""
+		return "replacement of " + who + " requested" + byUser(m), ""
 	case model.EventPlaced:
 		return who + " placed" + repeats(m) + onNodes(m, nodes), causeText(m)
 	case model.EventStarted:
@@ -147,7 +147,7 @@ func subject(m *model.TimelineEntry) string {
 	case m.Type == model.EventRestarted:
 		return "instances of " + m.Task
 	}
-	return fmt.Sprintf("%d instances of %s", max(distinct(m), m.Count), m.Task)
+	return fmt.Sprintf("%d instances of %s", max(distinctInstances(m), m.Count), m.Task)
 }
 
 // instances returns the names of the instances, such as "web[1]" or "web[0..2,5]".
@@ -169,7 +169,7 @@ func instances(m *model.TimelineEntry) string {
 	return name + "[" + b.String() + "]"
 }
 
-func distinct(m *model.TimelineEntry) (n uint32) {
+func distinctInstances(m *model.TimelineEntry) (n uint32) {
 	for _, s := range m.Slots {
 		n += s.To - s.From + 1
 	}
@@ -182,7 +182,7 @@ func repeats(m *model.TimelineEntry) string {
 	if !named && m.Type != model.EventRestarted {
 		return ""
 	}
-	if named && m.Count <= distinct(m) {
+	if named && m.Count <= distinctInstances(m) {
 		return ""
 	}
 	text := fmt.Sprintf(" %d times", m.Count)
@@ -205,7 +205,7 @@ func onNodes(m *model.TimelineEntry, nodes []string) string {
 	return " on " + strings.Join(nodes, ", ")
 }
 
-func by(m *model.TimelineEntry) string {
+func byUser(m *model.TimelineEntry) string {
 	if m.By == "" {
 		return ""
 	}
@@ -227,7 +227,7 @@ func causeText(m *model.TimelineEntry) string {
 	if m.Cause == api.CauseAllocEnded || m.Cause == api.CauseNodeDown {
 		return Cause(m.Cause)
 	}
-	return Cause(m.Cause) + by(m)
+	return Cause(m.Cause) + byUser(m)
 }
 
 // causes maps each evaluation cause to its description.
@@ -268,7 +268,7 @@ func Cause(cause string) string {
 func severalTasks(parts []reason.Part) string {
 	var texts []string
 	for _, p := range parts {
-		texts = append(texts, part(p, reason.MaxDepth))
+		texts = append(texts, partText(p, reason.MaxDepth))
 	}
 	first := slices.IndexFunc(parts, func(p reason.Part) bool {
 		return p.Is(reason.NotPlaced) || p.Is(reason.NotPlacedOn) || p.Is(reason.CannotLeave)

@@ -82,7 +82,7 @@ func seen(kind api.FilterKind, values string, least, most int64) string {
 func list(r api.Reason) string {
 	var values []string
 	for _, p := range reason.Parts(r) {
-		values = append(values, part(p, reason.MaxDepth))
+		values = append(values, partText(p, reason.MaxDepth))
 	}
 	return strings.Join(values, ", ")
 }

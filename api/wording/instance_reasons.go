@@ -79,17 +79,17 @@ var instancePhrases = map[reason.Kind]func(a arguments) string{
 		return "stop failed: " + foreignError(a.text(1)) + "; retrying in " + a.text(2)
 	},
 	reason.Exit:        func(a arguments) string { return api.ExitText(a.number(1), a.number(2)) },
-	reason.OutOfMemory: func(a arguments) string { return "out of memory" + limit(a.number(1)) },
-	reason.SlowStart:   func(a arguments) string { return "waiting for " + starter(a.text(1)) + " to start it" },
+	reason.OutOfMemory: func(a arguments) string { return "out of memory" + limitNote(a.number(1)) },
+	reason.SlowStart:   func(a arguments) string { return "waiting for " + engineName(a.text(1)) + " to start it" },
 	reason.StartStuck: func(a arguments) string {
-		return starter(a.text(1)) + " has not started it after " + a.text(2) + ", and may need a restart"
+		return engineName(a.text(1)) + " has not started it after " + a.text(2) + ", and may need a restart"
 	},
 	reason.ConnectionsLeft: func(a arguments) string {
 		return "stopping: " + a.count(1, "connection") + " left"
 	},
 	reason.ChildMemory: func(a arguments) string {
 		return "one of its processes ran out of memory" +
-			limit(a.number(1))
+			limitNote(a.number(1))
 	},
 	reason.Killed: func(a arguments) string {
 		if a.number(1) > 1 {
@@ -112,15 +112,15 @@ var instancePhrases = map[reason.Kind]func(a arguments) string{
 	},
 }
 
-// starter names what starts a driver's instances.
-func starter(driver string) string {
+// engineName names what starts a driver's instances.
+func engineName(driver string) string {
 	if driver == api.DefaultDriver {
 		return "Docker"
 	}
 	return "the node"
 }
 
-func limit(mib int) string {
+func limitNote(mib int) string {
 	if mib <= 0 {
 		return ""
 	}

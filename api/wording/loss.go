@@ -62,13 +62,13 @@ func volumeLoss(l *api.Loss) string {
 	case api.LossBackups, api.LossContinuous:
 		return endedBackups(l, volume)
 	case api.LossDeleted:
-		return "this would delete data of " + volume + ". " + undo(l)
+		return "this would delete data of " + volume + ". " + undoHint(l)
 	case api.LossReplaced:
 		return replacedData(l, volume)
 	case api.LossReleased:
 		return releasedData(d, volume)
 	case api.LossNodeRemoved:
-		return "the data in " + volume + " would leave the cluster with its node." + rescue(d)
+		return "the data in " + volume + " would leave the cluster with its node." + rescueHint(d)
 	case api.LossTrash:
 		return fmt.Sprintf("copy %.8s of %s is in the trash and would leave with its node, so its deletion or replacement could no longer be undone. Keep the node until the copy expires: see 'cube volume status %s'", l.Trashed, volume, d.Volume)
 	case api.LossPassword:
@@ -203,7 +203,7 @@ func endedBackups(l *api.Loss, volume string) string {
 	return "the backups of " + volume + " would end. To keep them, run a file that has its backup settings"
 }
 
-func undo(l *api.Loss) string {
+func undoHint(l *api.Loss) string {
 	switch {
 	case l.Data.Lost:
 		return "If the node returns, Cube keeps its copy"
@@ -216,23 +216,23 @@ func undo(l *api.Loss) string {
 func releasedData(d *api.VolumeData, volume string) string {
 	if d.Seed != "" {
 		return fmt.Sprintf("%s would get the project's %s again, without anything that it has changed in %s.%s",
-			d.Instance, d.Seed, volume, rescue(d))
+			d.Instance, d.Seed, volume, rescueHint(d))
 	}
-	return d.Instance + " would start without its data in " + volume + "." + rescue(d)
+	return d.Instance + " would start without its data in " + volume + "." + rescueHint(d)
 }
 
 func replacedData(l *api.Loss, volume string) string {
 	what := "another copy would take the place of the data in " + volume
 	if !l.Since.IsZero() {
-		what = "the backup would replace the data in " + volume + ", and lacks all writes since " + moment(l.Since)
+		what = "the backup would replace the data in " + volume + ", and lacks all writes since " + formatMoment(l.Since)
 	}
-	return what + ". " + undo(l)
+	return what + ". " + undoHint(l)
 }
 
-func moment(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 MST") }
+func formatMoment(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 MST") }
 
-// rescue names the command that saves the data, after a space.
-func rescue(d *api.VolumeData) string {
+// rescueHint names the command that saves the data, after a space.
+func rescueHint(d *api.VolumeData) string {
 	switch {
 	case !d.Lost:
 		return fmt.Sprintf(" To take it to another node, run 'cube volume move -from %s -to <node> %s'", d.NodeName,

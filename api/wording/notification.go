@@ -20,7 +20,7 @@ func Notification(e *model.TimelineEntry, name func(id string) string) string {
 
 // Outage describes a time without a leader that has ended.
 func Outage(end time.Time, length time.Duration) string {
-	return fmt.Sprintf("Resolved: The cluster had no leader for up to %s, until %s. Running instances were left alone, but nothing could be changed, rescheduled or reported.", lasting(length), moment(end))
+	return fmt.Sprintf("Resolved: The cluster had no leader for up to %s, until %s. Running instances were left alone, but nothing could be changed, rescheduled or reported.", roundedDuration(length), formatMoment(end))
 }
 
 // NotifyLimitReached returns a notice that a source, such as "job web", has reached a webhook's rate limit. The notice

@@ -21,7 +21,7 @@ func PlainForecast(f *api.Forecast) {
 }
 
 func plainTaskForecast(t *api.TaskForecast) {
-	t.Summary = effects(t)
+	t.Summary = forecastEffects(t)
 	t.Release = Reason(t.RawRelease)
 	if t.Gap != nil {
 		t.GapWarning = gapWarning(t)
@@ -57,7 +57,7 @@ func gapWarning(t *api.TaskForecast) string {
 		t.Gap.Instances, t.Wanted, why)
 }
 
-func effects(t *api.TaskForecast) string {
+func forecastEffects(t *api.TaskForecast) string {
 	if t.Stuck {
 		return fmt.Sprintf("%d to replace, but the update would get stuck", t.Replace)
 	}

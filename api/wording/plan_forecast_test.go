@@ -17,7 +17,7 @@ func TestEffects(t *testing.T) {
 				{Node: "a", Count: 1}, {Node: "a", Count: 1}, {Node: "a", Count: 1}, {Node: "a", Count: 1},
 				{Node: "a", Count: 2}, {Node: "b", Count: 1}, {Node: "c", Count: 1}}},
 	} {
-		if got := effects(&forecast); got != want {
+		if got := forecastEffects(&forecast); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}

@@ -61,7 +61,7 @@ const NodeRemoved = "This has ended because the node was removed from the cluste
 // ProblemEnded is the message about the end of a problem. p.Reason may say why it has ended. returns is how often it
 // came back, if it was flapping.
 func ProblemEnded(p *api.Problem, end time.Time, returns int) string {
-	text := "Resolved after " + lasting(end.Sub(p.Since)) + ": " + p.Headline()
+	text := "Resolved after " + roundedDuration(end.Sub(p.Since)) + ": " + p.Headline()
 	if p.Reason != "" {
 		text += "\n" + p.Reason
 	}
@@ -126,7 +126,7 @@ func severityLabel(s api.Severity) string {
 	return "Warning: "
 }
 
-func lasting(d time.Duration) string {
+func roundedDuration(d time.Duration) string {
 	if d >= 10*time.Minute {
 		return brief.Duration(d.Round(time.Minute))
 	}

@@ -29,12 +29,12 @@ func nestedTexts(r api.Reason, depth int) []string {
 	parts := reason.Parts(r)
 	texts := make([]string, len(parts))
 	for i, p := range parts {
-		texts[i] = part(p, depth)
+		texts[i] = partText(p, depth)
 	}
 	return texts
 }
 
-func part(p reason.Part, depth int) string {
+func partText(p reason.Part, depth int) string {
 	args := make(arguments, len(p.Args))
 	for i, arg := range p.Args {
 		args[i] = arg

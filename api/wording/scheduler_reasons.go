@@ -213,9 +213,9 @@ var schedulerPhrases = map[reason.Kind]func(a arguments) string{
 		return Retry(&api.Retry{Instance: a.text(1), At: a.time(2), Attempt: a.number(3), Attempts: a.number(4),
 			More: a.number(5)}, time.Time{})
 	},
-	reason.NodeIneligible: func(a arguments) string { return "ineligible" + a.who(1, 2) },
-	reason.NodeDraining:   func(a arguments) string { return "draining" + a.who(1, 2) },
-	reason.NodeWasDrained: func(a arguments) string { return "drained" + a.who(1, 2) },
+	reason.NodeIneligible: func(a arguments) string { return "ineligible" + a.byUserWithMessage(1, 2) },
+	reason.NodeDraining:   func(a arguments) string { return "draining" + a.byUserWithMessage(1, 2) },
+	reason.NodeWasDrained: func(a arguments) string { return "drained" + a.byUserWithMessage(1, 2) },
 	reason.VolumeInUse: func(a arguments) string {
 		return "volume " + a.text(1) + " is in use by " +
 			a.volumeUsers(2)
@@ -238,12 +238,14 @@ var schedulerPhrases = map[reason.Kind]func(a arguments) string{
 		)
 	},
 
-	reason.StoppedWithJob:       func(a arguments) string { return "job stopped" + a.who(1, 0) },
-	reason.CountReduced:         func(a arguments) string { return "count reduced" + a.who(1, 0) },
-	reason.ReplacementRequested: func(a arguments) string { return "replacement requested" + a.who(1, 0) },
-	reason.RestartRequested:     func(a arguments) string { return "restart requested" + a.who(1, 0) },
+	reason.StoppedWithJob: func(a arguments) string { return "job stopped" + a.byUserWithMessage(1, 0) },
+	reason.CountReduced:   func(a arguments) string { return "count reduced" + a.byUserWithMessage(1, 0) },
+	reason.ReplacementRequested: func(a arguments) string {
+		return "replacement requested" + a.byUserWithMessage(1, 0)
+	},
+	reason.RestartRequested: func(a arguments) string { return "restart requested" + a.byUserWithMessage(1, 0) },
 	reason.Replaced: func(a arguments) string {
-		text, by, origin := "replaced by version "+a.text(1), a.who(2, 0), a.text(3)
+		text, by, origin := "replaced by version "+a.text(1), a.byUserWithMessage(2, 0), a.text(3)
 		switch {
 		case origin != "":
 			text += ", " + origin + by
@@ -282,7 +284,7 @@ var schedulerPhrases = map[reason.Kind]func(a arguments) string{
 	reason.Dependency: func(a arguments) string {
 		text := "waiting for " + a.dependency()
 		if due := a.time(5); !due.IsZero() {
-			text += ", timeout at " + clock(due, due)
+			text += ", timeout at " + timeOfDay(due, due)
 		}
 		return text
 	},
@@ -349,11 +351,11 @@ func (a arguments) names(total int) string {
 // Disconnected describes when a node disconnected and when its instances will be marked lost, such as "n3 disconnected
 // since 12:04:05 UTC, lost at 12:14:05 UTC".
 func Disconnected(node string, a *api.DisconnectedInstance) string {
-	return node + " disconnected since " + clock(a.Since, a.Since) + ", lost at " + clock(a.LostAt, a.Since)
+	return node + " disconnected since " + timeOfDay(a.Since, a.Since) + ", lost at " + timeOfDay(a.LostAt, a.Since)
 }
 
-// clock formats t as a time of day. It includes the date if t is not on the same day as the reference time.
-func clock(t, reference time.Time) string {
+// timeOfDay formats t as a time of day. It includes the date if t is not on the same day as the reference time.
+func timeOfDay(t, reference time.Time) string {
 	layout := time.TimeOnly
 	if t.UTC().Format(time.DateOnly) != reference.UTC().Format(time.DateOnly) {
 		layout = time.DateTime
@@ -370,8 +372,8 @@ func (a arguments) time(n int) time.Time {
 // because returns argument n prefixed with ": ", or "" if the argument is empty.
 func (a arguments) because(n int) string { return a.prefixed(": ", n) }
 
-// who describes who made a change and why, such as " by alice: new disks".
-func (a arguments) who(by, message int) string {
+// byUserWithMessage describes who made a change and why, such as " by alice: new disks".
+func (a arguments) byUserWithMessage(by, message int) string {
 	text := ""
 	if who := a.text(by); who != "" {
 		text = " by " + who

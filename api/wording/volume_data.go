@@ -64,7 +64,7 @@ func LogGapProblem(d *api.VolumeData, now time.Time) (_ api.Problem, ok bool) {
 		if store.Log != nil && now.Sub(store.Log.Gap) < time.Hour {
 			return api.Problem{Kind: api.KindBackupGap, Job: d.Job, NodeID: d.NodeID, Object: api.ProblemVolume,
 				Name: d.Volume, Severity: api.SeverityWarning, Summary: "Continuous backup has a gap",
-				Reason: fmt.Sprintf("Some moments before %s can't be restored from %s.", moment(store.Log.Gap), store.To),
+				Reason: fmt.Sprintf("Some moments before %s can't be restored from %s.", formatMoment(store.Log.Gap), store.To),
 				Hint:   "To see what can be restored, run 'cube volume backup list'. This notice ends after an hour."}, true
 		}
 	}
@@ -91,7 +91,7 @@ func logEnd(d *api.VolumeData) string {
 	case current:
 		return ", and the database's log lacks at most the last " + backupAge(api.MaxLogLag) + "."
 	case at.After(api.LastGoodBackup(d.Backups).LastGood):
-		return ", and the database's log reaches " + moment(at) + "."
+		return ", and the database's log reaches " + formatMoment(at) + "."
 	}
 	return "."
 }
@@ -168,7 +168,7 @@ func EmptiedProblem(d *api.VolumeData, empty bool) api.Problem {
 func StartedEmptyProblem(d *api.VolumeData, at time.Time) api.Problem {
 	return api.Problem{Kind: api.KindStartedEmpty, NodeID: d.NodeID,
 		Object: api.ProblemVolume, Name: d.Volume, Severity: api.SeverityWarning, Summary: "Volume started empty",
-		Reason: fmt.Sprintf("Volume %s on %s had files, but was empty when its program started at %s. It has no backups.", d.Volume, d.NodeName, moment(at)),
+		Reason: fmt.Sprintf("Volume %s on %s had files, but was empty when its program started at %s. It has no backups.", d.Volume, d.NodeName, formatMoment(at)),
 		Hint:   "If the program empties it by itself, keep a file such as .keep in it. This notice ends after a day."}
 }
 
@@ -179,7 +179,7 @@ func SpareCopyProblem(node string, v *api.NodeVolume) api.Problem {
 		Summary: "A second copy needs a decision",
 		Reason:  fmt.Sprintf("Node %s has a copy of volume %s that no instance uses. It may have writes that are in no backup and no other copy.", node, v.Name)}
 	if !v.LastWrite.IsZero() {
-		p.Reason += " It was last written at " + moment(v.LastWrite) + "."
+		p.Reason += " It was last written at " + formatMoment(v.LastWrite) + "."
 	}
 	giveUp := "delete"
 	if v.Made == nil {
@@ -211,7 +211,7 @@ func UnreachableDataProblem(d *api.VolumeData) api.Problem {
 		Reason: fmt.Sprintf("%s has its data in volume %s on %s, which Cube can't reach.", d.Instance, d.Volume,
 			d.NodeName)}
 	if good := api.LastGoodBackup(d.Backups); good != nil {
-		p.Reason += " The last good backup is from " + moment(good.LastGood) + logEnd(d) +
+		p.Reason += " The last good backup is from " + formatMoment(good.LastGood) + logEnd(d) +
 			" The machine may still be taking writes."
 		p.Hint = fmt.Sprintf("If the machine is lost, run 'cube node recover %.8s'. For this volume alone, run '%s'.",
 			d.NodeID, d.RestoreCommand())
