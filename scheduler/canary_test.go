@@ -1,7 +1,6 @@
 package scheduler_test
 
 import (
-	"fmt"
 	"testing"
 
 	"cube/api"
@@ -10,26 +9,36 @@ import (
 	"cube/scheduler/schedtest"
 )
 
-// TestDrainWithCanaries drains a node that runs either a canary or the old instance in a canary's slot. Afterward, the
-// task must have the requested number of canaries, and all other instances must run the previous version. Every slot
-// must have a healthy instance at all times.
+// TestDrainWithCanaries drains n1 while a deployment has a canary. Afterward, the task must have the requested number
+// of canaries, and all other instances must run the previous version. With start-first, every slot must have a healthy
+// instance at all times.
 func TestDrainWithCanaries(t *testing.T) {
 	for _, c := range []struct {
-		count            int
-		holders, canary  string // nodes of the old instances and of the canary
-		order            string
-		canariesAreStill bool
+		name        string
+		count       int
+		oldNode     string // of the old instances
+		canaryNode  string
+		order       string
+		canaryStays bool // the drain must not replace the canary
 	}{
-		{3, "n1", "n1", api.OrderStartFirst, false},
-		{3, "n1", "n2", api.OrderStartFirst, false},
-		{3, "n2", "n1", api.OrderStartFirst, false},
-		{1, "n1", "n1", api.OrderStartFirst, false},
-		{1, "n2", "n1", api.OrderStartFirst, false},
-		{1, "n1", "n2", api.OrderStartFirst, false},
-		{3, "n2", "n1", api.OrderStopFirst, false},
-		{3, "n2", "n2", api.OrderStartFirst, true},
+		{name: "old instances and canary on the drained node",
+			count: 3, oldNode: "n1", canaryNode: "n1", order: api.OrderStartFirst},
+		{name: "old instances on the drained node",
+			count: 3, oldNode: "n1", canaryNode: "n2", order: api.OrderStartFirst},
+		{name: "canary on the drained node",
+			count: 3, oldNode: "n2", canaryNode: "n1", order: api.OrderStartFirst},
+		{name: "single instance and its canary on the drained node",
+			count: 1, oldNode: "n1", canaryNode: "n1", order: api.OrderStartFirst},
+		{name: "canary of a single instance on the drained node",
+			count: 1, oldNode: "n2", canaryNode: "n1", order: api.OrderStartFirst},
+		{name: "single instance on the drained node",
+			count: 1, oldNode: "n1", canaryNode: "n2", order: api.OrderStartFirst},
+		{name: "canary on the drained node with stop-first",
+			count: 3, oldNode: "n2", canaryNode: "n1", order: api.OrderStopFirst},
+		{name: "nothing on the drained node",
+			count: 3, oldNode: "n2", canaryNode: "n2", order: api.OrderStartFirst, canaryStays: true},
 	} {
-		t.Run(fmt.Sprintf("%d on %s, the canary on %s, %s", c.count, c.holders, c.canary, c.order), func(t *testing.T) {
+		t.Run(c.name, func(t *testing.T) {
 			w := &schedtest.World{}
 			node := func(name string, drain *api.Drain) {
 				w.PutNode(&api.Node{ID: name, Name: name, Status: api.NodeReady, Drain: drain, Ineligible: drain != nil,
@@ -62,12 +71,12 @@ func TestDrainWithCanaries(t *testing.T) {
 				w.PutJob(&api.Job{Name: "web", Type: api.JobService, Priority: 50, Version: uint64(n + 1),
 					ModifyIndex: w.Index() + 1, Tasks: []*api.Task{task}})
 				for slot := 0; n == 0 && slot < c.count; slot++ {
-					place(slot, 1, c.holders, 0)
+					place(slot, 1, c.oldNode, 0)
 				}
 			}
 			w.PutDeployment(&model.Deployment{Job: "web", Version: 2, Status: api.DeploymentRunning,
 				Tasks: []api.DeploymentTask{{Task: "web", Canaries: 1, Desired: c.count}}})
-			place(0, 2, c.canary, 1)
+			place(0, 2, c.canaryNode, 1)
 			act()
 			node("n1", &api.Drain{Stage: api.DrainMoving, By: "ada"})
 			for range 20 {
@@ -95,7 +104,7 @@ func TestDrainWithCanaries(t *testing.T) {
 				if row.Live() && row.Node == "n1" {
 					t.Errorf("web[%d] of version %d is still on n1", row.Slot, row.Version)
 				}
-				if row.Version == 2 && !row.Live() && c.canariesAreStill {
+				if row.Version == 2 && !row.Live() && c.canaryStays {
 					t.Errorf("the canary %d has moved", row.ID)
 				}
 			}
