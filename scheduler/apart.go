@@ -15,13 +15,13 @@ func (r *request) soleNode() int32 {
 		return sole
 	}
 	for _, node := range r.view.counts.touched {
-		switch {
-		case r.view.counts.task[node] <= 0, r.view.nodes[node].Evicts(r.job.Type):
-		case sole >= 0:
-			return -1
-		default:
-			sole = node
+		if r.view.counts.task[node] <= 0 || r.view.nodes[node].Evicts(r.job.Type) {
+			continue
 		}
+		if sole >= 0 {
+			return -1
+		}
+		sole = node
 	}
 	return sole
 }
@@ -29,7 +29,11 @@ func (r *request) soleNode() int32 {
 // confinedTo returns the soleNode if another instance fits there and nowhere else. Otherwise, it returns -1.
 func (r *request) confinedTo() int {
 	sole := int(r.soleNode())
-	if sole < 0 || !r.feasible.has(sole) || !r.fits(sole) || r.otherNode(sole) >= 0 {
+	if sole < 0 {
+		return -1
+	}
+	fitsThere := r.feasible.has(sole) && r.fits(sole)
+	if !fitsThere || r.otherNode(sole) >= 0 {
 		return -1
 	}
 	return sole
@@ -37,11 +41,10 @@ func (r *request) confinedTo() int {
 
 // freesOtherNode reports whether stopping an instance makes room for one on a node other than the given one.
 func (r *request) freesOtherNode(old *model.AllocationRow, than int) bool {
-	node := old.NodeOrdinal
-	return node >= 0 && node != than && r.feasible.has(node) && r.task.Reserved().Fits(r.view.free[node].Add(old.Held))
+	return old.NodeOrdinal != than && r.fitsAfterStop(old)
 }
 
-// freesOtherNodeSoon reports whether the update is about to stop such an instance anyway.
+// freesOtherNodeSoon reports whether the update is about to stop an instance for which freesOtherNode is true.
 func (r *request) freesOtherNodeSoon(slots []slot, than int) bool {
 	return slices.ContainsFunc(slots, func(s slot) bool {
 		if s.isUpdating() {
@@ -74,11 +77,13 @@ type Crowding struct {
 func Crowded(s Cluster, o Options) (found []Crowding) {
 	var v *view
 	for job := range s.Jobs() {
-		if d := s.Deployment(job.Name); job.Type != api.JobService || job.Stopped || job.Together ||
-			(d != nil && d.Status.Active()) {
+		if job.Type != api.JobService || job.Stopped || job.Together {
 			continue
 		}
-		if job.Priority == api.MinPriority && len(s.Previews()) > 0 { // Previews don't give way to it.
+		if d := s.Deployment(job.Name); d != nil && d.Status.Active() {
+			continue
+		}
+		if job.Priority == api.MinPriority && len(s.Previews()) > 0 { // It can't preempt the previews.
 			continue
 		}
 		for _, t := range job.Tasks {
@@ -99,7 +104,7 @@ func Crowded(s Cluster, o Options) (found []Crowding) {
 	return found
 }
 
-// viewWithoutPreviews counts the room of previews as free, because they give way.
+// viewWithoutPreviews counts the room of previews as free, because other jobs preempt them.
 func viewWithoutPreviews(s Cluster, o Options) *view {
 	v := newView(s, o)
 	for job := range s.Jobs() {
@@ -125,7 +130,8 @@ func onlyNode(s State, job *api.Job, t *api.Task) int {
 		if row.Task != t.Name || !row.Wanted() {
 			continue
 		}
-		if row.Version != job.Version || (instances > 0 && row.NodeOrdinal != node) {
+		onAnotherNode := instances > 0 && row.NodeOrdinal != node
+		if row.Version != job.Version || onAnotherNode {
 			return -1
 		}
 		node = row.NodeOrdinal

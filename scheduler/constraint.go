@@ -47,9 +47,13 @@ func Allows(j *api.Job, t *api.Task) func(*api.Node) bool {
 	need := api.DriverNeedOf(j.Namespace(), t)
 	tests = append(tests, func(n *api.Node) bool { return !n.Drivers[t.Driver].Healthy || need.Lacks(n) == "" })
 	return func(n *api.Node) bool {
-		return (len(j.Datacenters) == 0 || slices.Contains(j.Datacenters, n.Datacenter)) &&
-			n.Drivers[t.Driver].Detected && n.Access.AllowsDriver(j.Namespace(), t.Driver) &&
-			!slices.ContainsFunc(tests, func(passes func(*api.Node) bool) bool { return !passes(n) })
+		if len(j.Datacenters) > 0 && !slices.Contains(j.Datacenters, n.Datacenter) {
+			return false
+		}
+		if !n.Drivers[t.Driver].Detected || !n.Access.AllowsDriver(j.Namespace(), t.Driver) {
+			return false
+		}
+		return !slices.ContainsFunc(tests, func(passes func(*api.Node) bool) bool { return !passes(n) })
 	}
 }
 

@@ -49,7 +49,10 @@ func (r *request) count(rows []model.AllocationRow, placed []model.Placement) {
 			// Disconnected instances may no longer exist, so they don't count toward spreads or distinct_hosts.
 			continue
 		}
-		if !row.Live() || row.NodeOrdinal < 0 || (row.Task != r.task.Name && row.Desired != api.DesiredRun) {
+		if !row.Live() || row.NodeOrdinal < 0 {
+			continue
+		}
+		if row.Task != r.task.Name && row.Desired != api.DesiredRun {
 			continue
 		}
 		c.touch(row.NodeOrdinal)

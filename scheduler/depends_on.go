@@ -80,9 +80,7 @@ func (c *reconciler) unmet(t *api.Task) wait {
 		if first == nil {
 			first, ready = &d, n
 		}
-		if due.IsZero() || (!timeout.IsZero() && timeout.Before(due)) {
-			due = timeout
-		}
+		due = api.Earliest(due, timeout)
 	}
 	if first == nil {
 		return c.awaitRelease(t.Name)
@@ -108,17 +106,25 @@ func (c *reconciler) placedSince(t *api.Task, since time.Time) bool {
 // A task that may end might not survive a start without its dependencies. Even the replacement of a lost instance
 // therefore waits, as long as they can still be met.
 func (c *reconciler) isFirstStart(r *request, last *model.AllocationRow) bool {
-	if c.whole != nil && last != nil && last.NodeOrdinal != c.whole.placesOn() {
-		return true // The whole job has moved.
-	}
-	if last != nil && r.task.MayEnd() && (!r.waitFailed || (last.Version != c.job.Version && endedByItself(last))) {
+	if last == nil {
 		return true
 	}
-	if last == nil || last.Version == c.job.Version {
-		return last == nil
+	if c.whole != nil && last.NodeOrdinal != c.whole.placesOn() {
+		return true // The whole job has moved.
 	}
-	old := c.state.JobVersion(c.job.Name, last.Version)
-	return (old != nil && old.Stopped) || !c.unchanged(r, last)
+	if r.task.MayEnd() && !r.waitFailed {
+		return true
+	}
+	if last.Version == c.job.Version {
+		return false
+	}
+	if r.task.MayEnd() && endedByItself(last) {
+		return true
+	}
+	if old := c.state.JobVersion(c.job.Name, last.Version); old != nil && old.Stopped {
+		return true
+	}
+	return !c.unchanged(r, last)
 }
 
 // endedByItself reports whether an instance has completed or failed, and was neither stopped nor lost.
@@ -140,11 +146,14 @@ func (c *reconciler) neverReady(t *api.Task) (why api.Reason) {
 	failed := c.unmet(t).failed
 	r := &request{task: t, waits: failed, waitFailed: failed}
 	for n, rows := range c.bySlot(t) {
-		switch s := c.slot(r, uint32(n), rows); {
-		case s.absent != nil: // the disconnected instance may reconnect
-		case s.state == slotFailed:
+		s := c.slot(r, uint32(n), rows)
+		if s.absent != nil {
+			continue // The disconnected instance may reconnect.
+		}
+		switch s.state {
+		case slotFailed:
 			why = reason.NotPlacedAgain.New(api.InstanceName(c.job.Name, t.Name, s.number), 0, "")
-		case s.state == slotWaiting:
+		case slotWaiting:
 			why = reason.TaskNotStarted.New()
 		}
 		if why != "" {
@@ -162,14 +171,31 @@ func (c *reconciler) countReady(t *api.Task, d api.Dependency) (n int) {
 		if c.completed(t, uint32(slot)) {
 			n++ // A completed slot counts as ready, even if a later attempt failed.
 		} else if slices.ContainsFunc(rows, func(row model.AllocationRow) bool {
-			current := row.Version == c.job.Version || (row.Live() && c.unchanged(r, &row))
-			running := !row.Disconnected && row.Phase == api.PhaseRunning && row.Desired == api.DesiredRun
-			healthy := running && row.Health == api.HealthHealthy
-			return current && ((d.Condition == api.DependRunning && running) ||
-				(d.Condition == api.DependHealthy && healthy) || row.EndsWait(d, t))
+			return c.isCurrent(r, &row) && meetsDependency(&row, t, d)
 		}) {
 			n++
 		}
 	}
 	return n
+}
+
+// isCurrent reports whether an instance has the job's current version, or is live and unchanged in that version.
+func (c *reconciler) isCurrent(r *request, row *model.AllocationRow) bool {
+	if row.Version == c.job.Version {
+		return true
+	}
+	return row.Live() && c.unchanged(r, row)
+}
+
+// meetsDependency reports whether an instance of t meets the condition of a dependency on t.
+func meetsDependency(row *model.AllocationRow, t *api.Task, d api.Dependency) bool {
+	running := !row.Disconnected && row.Phase == api.PhaseRunning && row.Desired == api.DesiredRun
+	if d.Condition == api.DependRunning && running {
+		return true
+	}
+	healthy := running && row.Health == api.HealthHealthy
+	if d.Condition == api.DependHealthy && healthy {
+		return true
+	}
+	return row.EndsWait(d, t)
 }

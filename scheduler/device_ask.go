@@ -109,8 +109,10 @@ func (a *deviceAsk) largest(d *devices, node int) int {
 // that the node has a large enough matching group. The per-node totals in deviceType are checked first. They rule out
 // most full nodes, and they are conclusive if the node has only one group.
 func (a *deviceAsk) fits(d *devices, node int) bool {
-	if (a.Share < api.WholeDevice && int(a.typ.maxFree[node]) < a.Share) ||
-		(a.Share == api.WholeDevice && int(a.typ.whole[node]) < a.Count) {
+	if a.Share < api.WholeDevice && int(a.typ.maxFree[node]) < a.Share {
+		return false
+	}
+	if a.Share == api.WholeDevice && int(a.typ.whole[node]) < a.Count {
 		return false
 	}
 	from, to := d.groups[node], d.groups[node+1]
@@ -165,11 +167,12 @@ func (a *deviceAsk) amount(d *devices, node int) (ask, free int64) {
 	}
 	for g := d.groups[node]; g < d.groups[node+1]; g++ {
 		left := d.group(g)
-		switch {
-		case !a.matches[d.kind[g]] || len(left) < a.Count:
-		case a.Share < api.WholeDevice:
+		if !a.matches[d.kind[g]] || len(left) < a.Count {
+			continue
+		}
+		if a.Share < api.WholeDevice {
 			have = max(have, int(slices.Max(left)))
-		default:
+		} else {
 			have = max(have, int(a.spare(left)))
 		}
 	}

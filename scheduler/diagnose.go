@@ -65,7 +65,10 @@ func demote(nodes []api.NodeDiagnosis, sole int) {
 	}
 	var best *api.Score
 	for i, n := range nodes {
-		if i != sole && n.Score != nil && (best == nil || n.Score.Total > best.Total) {
+		if i == sole || n.Score == nil {
+			continue
+		}
+		if best == nil || n.Score.Total > best.Total {
 			best = n.Score
 		}
 	}
@@ -82,10 +85,13 @@ func (c *reconciler) slotToDiagnose(r *request) (*request, uint32) {
 	r.before = c.previous(r)
 	for n, rows := range c.bySlot(r.task) {
 		in := c.occupants(rows)
-		switch {
-		case in.holder == nil && !c.job.Type.EveryNode() && c.emptySlot(r, uint32(n), in).state == slotPrevious:
-			return r.before, uint32(n)
-		case in.holder == nil || c.down(in.holder) || c.evicting(in.holder) != nil:
+		if in.holder == nil {
+			if !c.job.Type.EveryNode() && c.emptySlot(r, uint32(n), in).state == slotPrevious {
+				return r.before, uint32(n)
+			}
+			return r, uint32(n)
+		}
+		if c.down(in.holder) || c.evicting(in.holder) != nil {
 			return r, uint32(n)
 		}
 	}

@@ -13,7 +13,13 @@ import (
 // until its node has reconnected and reported its status. Once the node is back up, the mark is ignored if the instance
 // is outdated or being drained.
 func (c *reconciler) disconnected(row *model.AllocationRow) bool {
-	return row.Disconnected && (c.down(row) || (row.Version == c.job.Version && c.evicting(row) == nil))
+	if !row.Disconnected {
+		return false
+	}
+	if c.down(row) {
+		return true
+	}
+	return row.Version == c.job.Version && c.evicting(row) == nil
 }
 
 // disconnectedSlot returns the state of a slot whose current instance is disconnected.
@@ -66,7 +72,10 @@ func (c *reconciler) down(row *model.AllocationRow) bool {
 		return false
 	}
 	n := c.view.nodes[row.NodeOrdinal]
-	return n.Status == api.NodeDown || (row.Disconnected && n.EngineLost())
+	if n.Status == api.NodeDown {
+		return true
+	}
+	return row.Disconnected && n.EngineLost()
 }
 
 // describeDisconnected returns a reason listing the task's disconnected instances and how long they will be kept. It
@@ -98,11 +107,16 @@ func (c *reconciler) describeDisconnected(t *api.Task, slots []slot) api.Reason 
 // reconnected reports whether successor was placed as a temporary replacement while instance h was disconnected. If so,
 // one of the two instances is now redundant. It returns false if h is due to be replaced anyway.
 func (c *reconciler) reconnected(r *request, h, successor *model.AllocationRow) bool {
-	return h.NodeOrdinal >= 0 &&
-		placedForDisconnection(c.view.nodes[h.NodeOrdinal].Disconnection, successor.CreatedAt) &&
-		r.task.Disconnect.Tolerated() &&
-		h.Version == c.job.Version && successor.Version == c.job.Version && c.evicting(h) == nil &&
-		c.moveOf(h.ID) == nil
+	if h.NodeOrdinal < 0 || !r.task.Disconnect.Tolerated() {
+		return false
+	}
+	if !placedForDisconnection(c.view.nodes[h.NodeOrdinal].Disconnection, successor.CreatedAt) {
+		return false
+	}
+	if h.Version != c.job.Version || successor.Version != c.job.Version {
+		return false
+	}
+	return c.evicting(h) == nil && c.moveOf(h.ID) == nil
 }
 
 // reconnect stops either the original instance or its replacement after the original reconnects. The decision is
@@ -167,7 +181,8 @@ func preferred(reconcile string, original, replacement contender) choice {
 	case api.ReconcileReplacement:
 		return keepReplacement
 	case api.ReconcileLongest:
-		return keepIf(replacement.started == 0 || (original.started != 0 && original.started <= replacement.started))
+		startedFirst := original.started != 0 && original.started <= replacement.started
+		return keepIf(replacement.started == 0 || startedFirst)
 	}
 	return keepOriginal
 }
@@ -182,8 +197,10 @@ func keepIf(original bool) choice {
 // placedForDisconnection reports whether a replacement was placed because the original instance's node was
 // disconnected.
 func placedForDisconnection(disconnection *api.Disconnection, placed int64) bool {
-	return disconnection != nil && placed >= disconnection.Since.UnixNano() &&
-		(disconnection.Until.IsZero() || placed <= disconnection.Until.UnixNano())
+	if disconnection == nil || placed < disconnection.Since.UnixNano() {
+		return false
+	}
+	return disconnection.Until.IsZero() || placed <= disconnection.Until.UnixNano()
 }
 
 // contender extracts the instance properties needed by chooseOne.

@@ -21,7 +21,7 @@ func Offers(s State, job *api.Job, o Options) []api.Offer {
 	for _, t := range job.Tasks {
 		r := newRequest(b.view, job, t).forSlot(0)
 		for node := range b.view.nodes {
-			if !r.feasible.has(node) || slices.ContainsFunc(r.others, func(f filter) bool { return !f.passes(node) }) {
+			if !r.feasible.has(node) || !r.passesOthers(node) {
 				refused.put(node, true)
 			}
 		}
@@ -56,7 +56,11 @@ const chosenNodeRecheck = 5 * time.Minute
 // node has been removed.
 func (c *reconciler) limitWait() {
 	d, p := c.job.Dispatched, c.result
-	if d == nil || c.full || p.Status != api.EvalBlocked || len(p.Placements)+len(p.Reservations) > 0 {
+	if d == nil || c.full {
+		return
+	}
+	advances := len(p.Placements)+len(p.Reservations) > 0
+	if p.Status != api.EvalBlocked || advances {
 		return
 	}
 	since := c.since

@@ -11,10 +11,13 @@ import (
 
 // evicting returns the instance's node if a drain is evicting the instance, and nil otherwise.
 func (c *reconciler) evicting(row *model.AllocationRow) *api.Node {
-	if row == nil || row.NodeOrdinal < 0 || !c.view.nodes[row.NodeOrdinal].Evicts(c.job.Type) {
+	if row == nil || row.NodeOrdinal < 0 {
 		return nil
 	}
 	n := c.view.nodes[row.NodeOrdinal]
+	if !n.Evicts(c.job.Type) {
+		return nil
+	}
 	if n.AwaitsReboot() && n.KeepsForReboot(c.state.JobVersion(row.Job, row.Version), row.Task) {
 		return nil
 	}
@@ -24,17 +27,22 @@ func (c *reconciler) evicting(row *model.AllocationRow) *api.Node {
 // leaving returns the instance in a slot that the drain must migrate, or nil. Outdated instances are normally left to
 // the rolling update. The drain only migrates them if the deployment is on hold and a previous version is available.
 func (c *reconciler) leaving(r *request, s *slot) *model.AllocationRow {
-	live := s.state == slotStarting || s.state == slotHealthy || s.state == slotOutdated
-	switch {
-	case !live || s.last == nil || !s.last.Live():
+	outdated := s.state == slotOutdated
+	occupied := s.upToDate() || outdated
+	if !occupied || !s.lastIsLive() {
 		return nil
-	case c.evicting(s.last) != nil && (s.state != slotOutdated || r.before != nil):
-		return s.last
-	case (s.next == slotStarting || s.next == slotHealthy) && c.evicting(s.beside) != nil &&
-		(s.state != slotOutdated || c.state.Deployment(c.job.Name).OnHold(r.task.Name)):
-		return s.beside
 	}
-	return nil
+	canMove := !outdated || r.before != nil
+	if canMove && c.evicting(s.last) != nil {
+		return s.last
+	}
+	if !s.hasSuccessor() || c.evicting(s.beside) == nil {
+		return nil
+	}
+	if outdated && !c.state.Deployment(c.job.Name).OnHold(r.task.Name) {
+		return nil
+	}
+	return s.beside
 }
 
 // drain advances the migration of the task's instances off draining nodes, subject to the limits in the migrate block.
@@ -115,26 +123,35 @@ func (c *reconciler) moveOut(r *request, s *slot, nodes *placer) bool {
 	}
 	begun := c.replace(replacement{slot: s, order: r.migrate().Order, as: as, reason: why,
 		place: func() (int, grant, bool) { return nodes.next(as, s.number, away) }})
-	if w := c.whole; !begun && w != nil && w.node < 0 {
-		w.displacePreviews()
+	if !begun {
+		if w := c.whole; w != nil && w.node < 0 {
+			w.displacePreviews()
+		}
+		if !c.full && !c.displacePreviews(as, s) {
+			c.cannotLeave(r, s, row, reason.NoOtherNode.New(), true)
+		}
+		return false
 	}
-	if !begun && !c.full && !c.displacePreviews(as, s) {
-		c.cannotLeave(r, s, row, reason.NoOtherNode.New(), true)
-	}
-	if begun && s.next == slotStarting {
+	if s.next == slotStarting {
 		_, deadline := r.task.MigrateTimes()
 		c.wake(time.Unix(0, c.options.Now).Add(deadline))
 	}
-	return begun
+	return true
 }
 
 // movedAtOldVersion reports whether the replacement was placed by a drain and runs the same outdated version as the
 // original instance. Normally, the rolling update moves outdated instances off draining nodes. While the deployment is
 // on hold, the update makes no progress, so the drain moves them itself.
 func (c *reconciler) movedAtOldVersion(r *request, holder, successor *model.AllocationRow) bool {
-	return successor.Version == holder.Version && holder.Version != c.job.Version && c.evicting(holder) != nil &&
-		c.evicting(successor) == nil && !c.job.Type.EveryNode() &&
-		(c.state.Deployment(c.job.Name).OnHold(r.task.Name) || c.heldByRelease(r.task))
+	sameOldVersion := successor.Version == holder.Version && holder.Version != c.job.Version
+	if !sameOldVersion {
+		return false
+	}
+	leavesDrainingNode := c.evicting(holder) != nil && c.evicting(successor) == nil
+	if !leavesDrainingNode || c.job.Type.EveryNode() {
+		return false
+	}
+	return c.state.Deployment(c.job.Name).OnHold(r.task.Name) || c.heldByRelease(r.task)
 }
 
 // reportHeldUpdate reports an instance that is stuck on a draining node because the deployment is on hold and there is
@@ -171,7 +188,9 @@ func (c *reconciler) moveStatus(r *request, s *slot) api.Reason {
 			return reason.AwaitStart.New(reason.FromText(name), c.view.nodes[c.view.ordinal(p.Node)].Name)
 		}
 	}
-	if s.state == slotStopping || s.next == slotStopping || s.beside == nil || s.beside.NodeOrdinal < 0 {
+	stopping := s.state == slotStopping || s.next == slotStopping
+	besideOnNode := s.beside != nil && s.beside.NodeOrdinal >= 0
+	if stopping || !besideOnNode {
 		return c.waitsFor(r.task, s)
 	}
 	if s.beside.Phase != api.PhaseRunning {
@@ -214,16 +233,14 @@ func (c *reconciler) drainProgress(r *request, slots []slot) (p drainProgress) {
 	for i := range slots {
 		s := &slots[i]
 		switch {
-		case s.broken(), s.state == slotWaiting && s.last != nil,
-			// The rolling update handles instances that are both outdated and unhealthy.
-			s.state == slotOutdated && r.before == nil && s.last.Health != api.HealthHealthy && c.leaving(r, s) == nil:
+		case s.broken(), s.state == slotWaiting && s.last != nil, c.leftToUpdate(r, s):
 			p.failed = append(p.failed, i)
 		case s.state == slotIgnored, s.missing():
 			p.pending = append(p.pending, i)
 		// The instance was placed by this plan.
-		case (s.state == slotStarting || s.state == slotHealthy) && (s.last == nil || !s.last.Live()):
+		case s.upToDate() && !s.lastIsLive():
 			p.pending = append(p.pending, i)
-		case s.state == slotStarting, s.state == slotHealthy, s.state == slotOutdated:
+		case s.upToDate(), s.state == slotOutdated:
 			list := c.listOfStaying(r.task, s, &p)
 			if row := c.leaving(r, s); row != nil {
 				list = p.listOfLeaving(s, row, r.migrate().Order)
@@ -236,16 +253,27 @@ func (c *reconciler) drainProgress(r *request, slots []slot) (p drainProgress) {
 	return p
 }
 
+// leftToUpdate reports whether the slot's instance is outdated and unhealthy, and the drain doesn't migrate it. The
+// rolling update handles such instances.
+func (c *reconciler) leftToUpdate(r *request, s *slot) bool {
+	if s.state != slotOutdated || r.before != nil {
+		return false
+	}
+	return s.last.Health != api.HealthHealthy && c.leaving(r, s) == nil
+}
+
 // listOfStaying classifies a slot that is not being drained. It returns the list in p that the slot belongs in, or nil
 // if the slot does not affect the drain.
 func (c *reconciler) listOfStaying(t *api.Task, s *slot, p *drainProgress) *[]int {
 	unhealthy := s.last.Health != api.HealthHealthy
-	switch {
-	case s.isUpdating() && (!unhealthy || s.next == slotHealthy):
+	if s.isUpdating() {
+		if unhealthy && s.next != slotHealthy {
+			return &p.failed
+		}
 		return nil
-	case s.isUpdating():
-		return &p.failed
-	case !unhealthy && (!s.hasTwo() || s.next == slotStopping):
+	}
+	switch {
+	case !unhealthy && !s.hasSuccessor():
 		return nil
 	case !s.hasTwo() && c.healthyBy(t, s.last) <= c.options.Now:
 		return &p.failed
@@ -257,13 +285,17 @@ func (c *reconciler) listOfStaying(t *api.Task, s *slot, p *drainProgress) *[]in
 // slot's instance cannot move yet.
 func (p *drainProgress) listOfLeaving(s *slot, leaving *model.AllocationRow, order string) *[]int {
 	unhealthy := s.last.Health != api.HealthHealthy
-	switch {
-	case s.isUpdating() && unhealthy && leaving == s.beside && s.next == slotHealthy && order == api.OrderStartFirst:
-		return &p.serving
-	case s.isUpdating() && !(unhealthy && leaving == s.last):
+	if s.isUpdating() {
+		onlyCanaryServes := unhealthy && s.next == slotHealthy
+		switch {
+		case onlyCanaryServes && leaving == s.beside && order == api.OrderStartFirst:
+			return &p.serving
+		case unhealthy && leaving == s.last:
+			return &p.unhealthy
+		}
 		return &p.last
-	case s.isUpdating():
-		return &p.unhealthy
+	}
+	switch {
 	case s.next == slotStopping && !unhealthy && s.beside.Replaces == s.last.ID:
 		return nil // the replacement was just stopped
 	case s.hasTwo():
@@ -295,7 +327,11 @@ func (c *reconciler) abandonLate(r *request, slots []slot) {
 	for i := range slots {
 		s := &slots[i]
 		row := c.leaving(r, s)
-		if row == nil || s.next != slotStarting || s.isUpdating() || s.state == slotStarting || s.beside == nil {
+		successorStarts := s.next == slotStarting && s.beside != nil
+		if row == nil || !successorStarts {
+			continue
+		}
+		if s.isUpdating() || s.state == slotStarting {
 			continue
 		}
 		if due := c.healthyBy(r.task, s.beside); due > c.options.Now {
@@ -317,7 +353,9 @@ func (c *reconciler) abandonLate(r *request, slots []slot) {
 // wakeForLate schedules an evaluation at the health deadline of each instance that is blocking the drain.
 func (c *reconciler) wakeForLate(t *api.Task, slots []slot, p *drainProgress) {
 	for _, i := range p.pending {
-		if s := &slots[i]; (s.state == slotStarting || s.state == slotOutdated) && s.last != nil && s.last.Live() {
+		s := &slots[i]
+		mayBeLate := s.state == slotStarting || s.state == slotOutdated
+		if mayBeLate && s.lastIsLive() {
 			c.wake(time.Unix(0, c.healthyBy(t, s.last)))
 		}
 	}

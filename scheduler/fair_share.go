@@ -126,7 +126,11 @@ func takeTurns(s State, ordered []*api.Evaluation, usage func(api.Root) model.Re
 // replace them. That room is not up for sharing: otherwise, updating a database in a full cluster would give its place
 // away.
 func roomMade(s State, e *api.Evaluation) int {
-	if j := s.Job(e.Job); e.NumReserved() > 0 && j != nil && !j.Together {
+	job := s.Job(e.Job)
+	if job == nil {
+		return 0
+	}
+	if e.NumReserved() > 0 && !job.Together {
 		return math.MaxInt // Only trusted callers can set a priority that preempts ordinary jobs.
 	}
 	type place struct {
@@ -134,13 +138,13 @@ func roomMade(s State, e *api.Evaluation) int {
 		slot int
 	}
 	var vacated map[place]bool
-	job := s.Job(e.Job)
 	for row := range s.JobRows(e.Job) {
-		if job != nil && row.Desired == api.DesiredStop && row.Phase == api.PhaseComplete &&
-			row.ModifyIndex > e.SeenIndex {
-			if t := job.Task(row.Task); t != nil && int(row.Slot) < job.Slots(t) {
-				set(&vacated, place{row.Task, int(row.Slot)}, true)
-			}
+		stopped := row.Desired == api.DesiredStop && row.Phase == api.PhaseComplete
+		if !stopped || row.ModifyIndex <= e.SeenIndex {
+			continue
+		}
+		if t := job.Task(row.Task); t != nil && int(row.Slot) < job.Slots(t) {
+			set(&vacated, place{row.Task, int(row.Slot)}, true)
 		}
 	}
 	return len(vacated)

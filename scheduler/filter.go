@@ -64,13 +64,16 @@ func (r *request) requireDriver() {
 	need := api.DriverNeedOf(r.job.Namespace(), r.task)
 	key, lacks := "driver "+need.Driver+" "+need.Namespace+" "+need.Value, need.Lacks
 	// A console may be the only way to delete a task's files.
-	if r.job.IsConsole() && (len(r.task.Volumes) > 0 || len(r.task.WrittenHostPaths()) > 0) {
+	if r.job.IsConsole() && hasFilesOnNode(r.task) {
 		key += " on a full disk"
 		lacks = func(n *api.Node) api.Reason { return need.Lacks(withRoom(n, need.Driver)) }
 	}
 	r.addFixed(key, filter{Filter: api.Filter{Kind: api.FilterDriver, Name: need.Driver}},
 		func(n *api.Node) bool { return lacks(n) == "" }, lacks)
 }
+
+// hasFilesOnNode reports whether the task has volumes or writes to host paths.
+func hasFilesOnNode(t *api.Task) bool { return len(t.Volumes) > 0 || len(t.WrittenHostPaths()) > 0 }
 
 // withRoom returns the node as it would be for one of its drivers if no disk were full.
 func withRoom(n *api.Node, driver string) *api.Node {
@@ -146,7 +149,16 @@ func (r *request) fits(node int) bool {
 	return true
 }
 
+// passesOthers reports whether the node passes the filters that are not fixed. It ignores resources.
+func (r *request) passesOthers(node int) bool {
+	return !slices.ContainsFunc(r.others, func(f filter) bool { return !f.passes(node) })
+}
+
 // canStayOn reports whether an existing instance may remain on the given node.
 func (r *request) canStayOn(node int) bool {
-	return node >= 0 && r.allowed.has(node) && !(r.distinct && r.hosts[node])
+	if node < 0 || !r.allowed.has(node) {
+		return false
+	}
+	occupied := r.distinct && r.hosts[node]
+	return !occupied
 }

@@ -69,8 +69,10 @@ func (f *nodeCache) measure(i int) {
 func (f *nodeCache) replace(i int, n *api.Node) bool {
 	old := f.nodes[i]
 	f.replaced++
-	if old.ID != n.ID || f.replaced > 4*len(f.nodes)+100 ||
-		!slices.EqualFunc(old.Devices, n.Devices, api.DeviceGroup.Equal) {
+	if f.replaced > 4*len(f.nodes)+100 {
+		return false
+	}
+	if old.ID != n.ID || !slices.EqualFunc(old.Devices, n.Devices, api.DeviceGroup.Equal) {
 		return false
 	}
 	f.nodes[i] = n

@@ -28,8 +28,8 @@ func (c *reconciler) oneOff() {
 	}
 }
 
-// borrowerRecheck is how often a job looks whether it has its volumes back. It notices at once if the borrower's
-// container exits, because that frees resources. The timer is for borrowers that never get a container.
+// borrowerRecheck is how often a job checks whether its volumes are free again. The job notices at once if the
+// borrower's container exits, because that frees resources. The timer is for borrowers that never get a container.
 const borrowerRecheck = 10 * time.Second
 
 // borrowers returns the one-off jobs that write to the volumes of the task's slots.
@@ -52,11 +52,14 @@ func (c *reconciler) stopForBorrowers(t *api.Task, borrowers []*api.Job) {
 		instance := api.InstanceName(c.job.Name, t.Name, j.OneOff.Slot)
 		why := reason.VolumesLent.New(instance, j.Name)
 		for i := range c.rows {
-			switch row := &c.rows[i]; {
-			case row.Task != t.Name || row.Slot != j.OneOff.Slot || !row.Wanted():
-			case c.fitsInPlaceOf(j, row):
+			row := &c.rows[i]
+			inSlot := row.Task == t.Name && row.Slot == j.OneOff.Slot
+			if !inSlot || !row.Wanted() {
+				continue
+			}
+			if c.fitsInPlaceOf(j, row) {
 				c.stop(row, why)
-			default:
+			} else {
 				why = reason.VolumesKept.New(instance, j.Name)
 			}
 		}

@@ -11,8 +11,8 @@ import (
 // queueRecheck only keeps the evaluation open. The end of an instance wakes it.
 const queueRecheck = time.Hour
 
-// limitParallel keeps the vacant slots beyond api.Task.Parallel empty. Their wait is no problem, so it has no
-// explanation. A slot keeps its turn until its instance has exited.
+// limitParallel keeps the vacant slots beyond api.Task.Parallel empty. They are meant to wait, so they get no
+// explanation. A slot counts toward the limit until its instance has exited.
 func (c *reconciler) limitParallel(t *api.Task, slots []slot) {
 	if t.Parallel == 0 {
 		return
@@ -24,7 +24,7 @@ func (c *reconciler) limitParallel(t *api.Task, slots []slot) {
 		}
 	}
 	for i := range slots {
-		if s := &slots[i]; s.state == slotVacant && (s.last == nil || !s.last.Live()) {
+		if s := &slots[i]; s.state == slotVacant && !s.lastIsLive() {
 			free--
 			if free < 0 {
 				s.state = slotIgnored

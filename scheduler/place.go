@@ -57,7 +57,7 @@ func (c *reconciler) place(r *request, slots []slot) *api.Explanation {
 }
 
 // makeRoom records in e why slots are still vacant, and stops other instances if that would free enough capacity.
-// For a slot that needs the previous version, it goes by what that version asks for.
+// For a slot that needs the previous version, it uses that version's requirements.
 func (c *reconciler) makeRoom(r *request, slots []slot, e *api.Explanation) {
 	i := slices.IndexFunc(slots, func(s slot) bool { return s.state == slotVacant || s.state == slotPrevious })
 	first, as := &slots[i], r
@@ -134,7 +134,10 @@ func (c *reconciler) fill(r *request, slots []slot, vacant slotState) (placed in
 	nodes := placer{c: c}
 	for i := range slots {
 		s := &slots[i]
-		if s.state != vacant || !c.withinQuota(r, s) || r.awaitedLock() != nil {
+		if s.state != vacant {
+			continue
+		}
+		if !c.withinQuota(r, s) || r.awaitedLock() != nil {
 			continue
 		}
 		if c.budget == 0 {
@@ -209,8 +212,10 @@ func (r *request) grantOn(node int) (given grant, ok bool) {
 func (c *reconciler) placeOn(r *request, id string) func() (node int, given grant, ok bool) {
 	return func() (node int, given grant, ok bool) {
 		node = c.view.ordinal(id)
-		if node >= len(c.view.nodes) || c.view.nodes[node].ID != id || !r.feasible.has(node) ||
-			r.awaitedLock() != nil {
+		if node >= len(c.view.nodes) || c.view.nodes[node].ID != id {
+			return 0, grant{}, false // The node has been removed.
+		}
+		if !r.feasible.has(node) || r.awaitedLock() != nil {
 			return 0, grant{}, false
 		}
 		r.count(c.rows, c.result.Placements)

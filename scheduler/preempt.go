@@ -43,7 +43,8 @@ func (c *reconciler) preemptsByPriority(r *request) bool {
 	return slices.Contains(c.options.Preempt, c.job.Type) && len(r.task.Devices) == 0 && !c.job.IsPreview()
 }
 
-// outranksPreviews reports whether there are previews that give way to the job. That needs no setting.
+// outranksPreviews reports whether there are previews that the job may preempt. It may do so even if preemption is
+// not enabled.
 func (c *reconciler) outranksPreviews() bool {
 	return len(c.state.Previews()) > 0 && !c.job.IsPreview() && c.job.Priority > api.MinPriority
 }
@@ -55,7 +56,10 @@ func (c *reconciler) displacePreviews(r *request, s *slot) bool {
 	}
 	own := r.forSlot(s.number)
 	nodes := slices.DeleteFunc(slices.Collect(r.preemptible(own.feasibleNodes())), func(node int) bool {
-		return own.fits(node) || (c.job.Type.EveryNode() && node != s.last.NodeOrdinal)
+		if own.fits(node) {
+			return true
+		}
+		return c.job.Type.EveryNode() && node != s.last.NodeOrdinal
 	})
 	return c.awaitRoom(r.task.Reserved(), nodes)
 }
@@ -67,14 +71,22 @@ func (c *reconciler) displacePreviewsForSwap(r *request, s *slot) bool {
 	growth := api.Resources{CPU: max(0, ask.CPU-held.CPU), Memory: max(0, ask.Memory-held.Memory),
 		Disk: max(0, ask.Disk-held.Disk)}
 	mayStay := node >= 0 && r.forSlot(s.number).feasible.has(node)
-	return (mayStay && c.outranksPreviews() && c.awaitRoom(growth, []int{node})) || c.displacePreviews(r, s)
+	if mayStay && c.outranksPreviews() && c.awaitRoom(growth, []int{node}) {
+		return true
+	}
+	return c.displacePreviews(r, s)
 }
 
 // awaitsSecondNode reports whether a vacant slot waits for previews to leave a node, instead of joining all the other
-// instances of its service. One slot at a time does. The task's counts must be up to date.
+// instances of its service. Only one slot waits at a time. The task's counts must be up to date.
 func (c *reconciler) awaitsSecondNode(r *request, s *slot) bool {
-	return c.outranksPreviews() && len(c.result.Reservations) == 0 && r.forSlot(s.number).confinedTo() >= 0 &&
-		c.displacePreviews(r, s)
+	if !c.outranksPreviews() || len(c.result.Reservations) > 0 {
+		return false
+	}
+	if r.forSlot(s.number).confinedTo() < 0 {
+		return false
+	}
+	return c.displacePreviews(r, s)
 }
 
 // awaitRoom stops previews on one of the nodes, and reports whether that makes enough room.
@@ -146,8 +158,10 @@ func Preempting(room int, names []string) api.Reason {
 func (r *request) preemptible(nodes iter.Seq[int]) iter.Seq[int] {
 	return func(yield func(int) bool) {
 		for node := range nodes {
-			if r.feasible.has(node) && !slices.ContainsFunc(r.others, func(f filter) bool { return !f.passes(node) }) &&
-				!yield(node) {
+			if !r.feasible.has(node) || !r.passesOthers(node) {
+				continue
+			}
+			if !yield(node) {
 				return
 			}
 		}

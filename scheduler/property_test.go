@@ -284,11 +284,14 @@ func (h *history) checkRetry(t *rapid.T, name string, p model.Placement) {
 	}
 	job, past := h.world.Job(name), h.world.RescheduleHistory(last.ID)
 	failed := last.Phase == api.PhaseFailed && last.Failure != model.FailurePortTaken && last.Desired == api.DesiredRun
+	if !failed {
+		if last.Desired == api.DesiredRun && p.Tracker != past.Tracker {
+			t.Fatalf("%s[%d] did not fail, but its attempts change from %+v to %+v", p.Task, p.Slot, past.Tracker,
+				p.Tracker)
+		}
+		return
+	}
 	switch {
-	case !failed && last.Desired == api.DesiredRun && p.Tracker != past.Tracker:
-		t.Fatalf("%s[%d] did not fail, but its attempts change from %+v to %+v", p.Task, p.Slot, past.Tracker,
-			p.Tracker)
-	case !failed:
 	case p.Tracker.Used == 0 || p.Tracker.Streak == 0 || p.Tracker.Streak > past.Tracker.Streak+1:
 		t.Fatalf("%s[%d] failed, and its attempts change from %+v to %+v", p.Task, p.Slot, past.Tracker, p.Tracker)
 	case job.Type == api.JobBatch && (past.Tracker.Used > 0 || h.world.Now()-past.EndedAt < int64(5*time.Second)),

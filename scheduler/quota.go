@@ -22,8 +22,14 @@ func (c *reconciler) withinQuota(r *request, s *slot) bool {
 		return true
 	}
 	ask, old := r.task.Reserved(), s.last
-	return c.quota.Fits(ask) ||
-		(old != nil && old.NodeOrdinal >= 0 && old.IsMovedBy(r.job.Version, ask, c.view.nodes[old.NodeOrdinal]))
+	if c.quota.Fits(ask) {
+		return true
+	}
+	if old == nil || old.NodeOrdinal < 0 {
+		return false
+	}
+	// An instance that only moves may exceed the quota until the original has stopped.
+	return old.IsMovedBy(r.job.Version, ask, c.view.nodes[old.NodeOrdinal])
 }
 
 // quotaAllowsMove reports whether the quota allows a drain to replace the slot's instance using the given update order.
@@ -120,8 +126,12 @@ func quotaFreedAt(s State, evaluations []*api.Evaluation) (freed map[string]uint
 
 func lastVacated(s State, name string) (index uint64) {
 	job := s.Job(name)
+	if job == nil {
+		return 0
+	}
 	for row := range s.JobRows(name) {
-		if job == nil || row.Live() || (row.Phase == api.PhaseComplete && row.Desired == api.DesiredRun) {
+		completed := row.Phase == api.PhaseComplete && row.Desired == api.DesiredRun
+		if row.Live() || completed {
 			continue
 		}
 		if t := job.Task(row.Task); t != nil && int(row.Slot) < job.Slots(t) {

@@ -37,7 +37,8 @@ func (c *reconciler) rank(r *request) *ranking {
 	k := newRanking(r, c.algorithm(r), c.rows)
 	algorithm := cmp.Or(c.job.Scheduler, c.options.Algorithm, api.DefaultAlgorithm)
 	static := slices.ContainsFunc(r.task.Ports, func(p api.Port) bool { return p.Static != 0 })
-	if len(r.task.Spreads) > 0 || static || algorithm == api.AlgorithmRoundRobin || r.narrowed {
+	dependsOnOtherNodes := len(r.task.Spreads) > 0 || algorithm == api.AlgorithmRoundRobin
+	if dependsOnOtherNodes || static || r.narrowed {
 		// Cached ratings don't apply here, because node scores depend on other nodes, static ports or the job.
 		return k
 	}
@@ -52,7 +53,8 @@ func (c *reconciler) rank(r *request) *ranking {
 	ok := false
 	k.ratings, ok = v.ratings.get(string(key))
 	if !ok {
-		reusable := algorithm == api.AlgorithmSpread || (algorithm == api.AlgorithmBinpack && v.devices == nil)
+		usesBestFit := algorithm == api.AlgorithmBinpack && v.devices == nil
+		reusable := algorithm == api.AlgorithmSpread || usesBestFit
 		k.ratings = &ratings{scores: make([]float64, len(v.nodes)), seen: -1, reusable: reusable}
 		v.ratings.put(string(key), k.ratings)
 	}

@@ -16,11 +16,16 @@ func (c *reconciler) rebalance(r *request, slots []slot) {
 	}
 	for i := range current.Moves {
 		m := &current.Moves[i]
-		if !m.InProgress() || m.Job != c.job.Name || m.Task != r.task.Name || int64(m.Slot) >= int64(len(slots)) {
+		ofTask := m.Job == c.job.Name && m.Task == r.task.Name
+		if !ofTask || !m.InProgress() {
+			continue
+		}
+		if int64(m.Slot) >= int64(len(slots)) {
 			continue
 		}
 		s := &slots[m.Slot]
-		if s.last == nil || s.last.ID != m.Allocation || s.last.Desired == api.DesiredStop {
+		holdsInstance := s.last != nil && s.last.ID == m.Allocation
+		if !holdsInstance || s.last.Desired == api.DesiredStop {
 			continue
 		}
 		switch {
@@ -31,8 +36,10 @@ func (c *reconciler) rebalance(r *request, slots []slot) {
 			continue
 		case s.next == slotVacant, s.next == slotFailed && s.beside.CreateIndex < m.Begun:
 			// A failed replacement is ignored if it was created before this move began.
-			if s.absent != nil || s.state != slotHealthy ||
-				!c.replace(replacement{slot: s, order: api.OrderStartFirst, as: r, place: c.placeOn(r, m.To)}) {
+			if s.absent != nil || s.state != slotHealthy {
+				continue
+			}
+			if !c.replace(replacement{slot: s, order: api.OrderStartFirst, as: r, place: c.placeOn(r, m.To)}) {
 				continue
 			}
 		case s.next != slotStarting:

@@ -44,10 +44,11 @@ func (h *search) findBest(t *movableTask) {
 	seen := map[int]bool{}
 	for _, i := range t.movable {
 		s := &(*t.instances)[i]
-		if (seen[s.node] && !s.moved) || !r.feasible.has(s.node) {
-			// Skip nodes that were already checked for another instance, or that have no score because they aren't
-			// accepting instances.
-			continue
+		if seen[s.node] && !s.moved {
+			continue // The node was already checked for another instance.
+		}
+		if !r.feasible.has(s.node) {
+			continue // The node has no score, because it isn't accepting instances.
 		}
 		seen[s.node] = seen[s.node] || !s.moved
 		o := h.bestFor(t, &a, k, fronts, s.node)
@@ -136,8 +137,14 @@ func (h *search) bestFor(t *movableTask, a *scores, k *ranking, fronts []front, 
 			best = n
 		}
 	}
-	if best.node < 0 || (!a.crowded && (!better(best, stay) || best.node == a.soleNode())) {
+	if best.node < 0 {
 		return o
+	}
+	if !a.crowded && !better(best, stay) {
+		return o
+	}
+	if !a.crowded && best.node == a.soleNode() {
+		return o // The service would lose its second node.
 	}
 	to := int(best.node)
 	o.to, o.gain = to, best.score-stay.score

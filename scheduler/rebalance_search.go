@@ -266,8 +266,10 @@ func (h *search) unsettled(job *api.Job, rows []model.AllocationRow) api.Reason 
 		wanted += t.Count
 	}
 	for i := range rows {
-		if row := &rows[i]; row.Version != job.Version || row.Health != api.HealthHealthy ||
-			job.Task(row.Task) == nil || row.NodeOrdinal < 0 {
+		row := &rows[i]
+		current := row.Version == job.Version && job.Task(row.Task) != nil
+		healthyOnNode := row.Health == api.HealthHealthy && row.NodeOrdinal >= 0
+		if !current || !healthyOnNode {
 			return reason.JobUnsettled.New()
 		}
 	}

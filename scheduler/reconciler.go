@@ -51,7 +51,11 @@ func (c *reconciler) stop(row *model.AllocationRow, reason api.Reason) {
 // wake schedules another evaluation of the job, unless an earlier one is already scheduled. Times in the past are
 // ignored.
 func (c *reconciler) wake(at time.Time) {
-	if due := at.UnixNano(); due > c.options.Now && (c.result.WakeAt == 0 || due < c.result.WakeAt) {
+	due := at.UnixNano()
+	if due <= c.options.Now {
+		return
+	}
+	if c.result.WakeAt == 0 || due < c.result.WakeAt {
 		c.result.WakeAt = due
 	}
 }

@@ -35,6 +35,14 @@ func (f *refusal) shortfall() float64 {
 	return float64(f.ask-f.free) / float64(f.ask)
 }
 
+// nearerThan reports whether f's node comes closer to fitting than the other's: it passes more filters, or lacks less.
+func (f *refusal) nearerThan(other *refusal) bool {
+	if f.rank != other.rank {
+		return f.rank > other.rank
+	}
+	return f.shortfall() < other.shortfall()
+}
+
 // refusal returns the first filter that rejects the node. ok is false if the node can currently run another instance.
 func (r *request) refusal(node int) (f refusal, ok bool) {
 	for f := range r.failedFilters(node) {
@@ -49,7 +57,9 @@ func (r *request) failedFilters(node int) iter.Seq[refusal] {
 		rank := 0
 		for _, filters := range [2][]filter{r.fixed, r.others} {
 			for i := range filters {
-				if f := &filters[i]; (f.applies == nil || f.applies(node)) && !f.passes(node) {
+				f := &filters[i]
+				applies := f.applies == nil || f.applies(node)
+				if applies && !f.passes(node) {
 					ask, free := int64(1), int64(0)
 					if f.amount != nil {
 						ask, free = f.amount(node)
@@ -71,9 +81,13 @@ func (r *request) failedFilters(node int) iter.Seq[refusal] {
 			}
 		}
 		ask, free := r.task.Reserved(), r.view.free[node]
-		if (ask.CPU > free.CPU && !yield(amountRefusal(rank, api.FilterCPU, ask.CPU, free.CPU))) ||
-			(ask.Memory > free.Memory && !yield(amountRefusal(rank+1, api.FilterMemory, ask.Memory, free.Memory))) ||
-			(ask.Disk > free.Disk && !yield(amountRefusal(rank+2, api.FilterDisk, ask.Disk, free.Disk))) {
+		if ask.CPU > free.CPU && !yield(amountRefusal(rank, api.FilterCPU, ask.CPU, free.CPU)) {
+			return
+		}
+		if ask.Memory > free.Memory && !yield(amountRefusal(rank+1, api.FilterMemory, ask.Memory, free.Memory)) {
+			return
+		}
+		if ask.Disk > free.Disk && !yield(amountRefusal(rank+2, api.FilterDisk, ask.Disk, free.Disk)) {
 			return
 		}
 		ports := r.view.freeDynamicPorts(node, min(r.dynamic, r.portShare(node)))
@@ -108,8 +122,10 @@ func (r *request) explainAmong(e *api.Explanation, nodes iter.Seq[int]) {
 			// consistent.
 			continue
 		}
-		e.Outage = e.Outage || (f.Kind == api.FilterDriver && r.fitsButForFault(node))
-		if nearest < 0 || f.rank > miss.rank || (f.rank == miss.rank && f.shortfall() < miss.shortfall()) {
+		if !e.Outage && f.Kind == api.FilterDriver {
+			e.Outage = r.fitsButForFault(node)
+		}
+		if nearest < 0 || f.nearerThan(&miss) {
 			nearest, miss = node, f
 		}
 		s := sums[f.rank]

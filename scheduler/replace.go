@@ -35,7 +35,8 @@ func (c *reconciler) replace(x replacement) bool {
 		s.beside, s.next, s.absent = s.absent, slotStopping, nil
 		return true
 	}
-	if x.order == api.OrderStartFirst && !s.isUpdating() && !c.withinQuota(x.as, s) {
+	addsInstance := x.order == api.OrderStartFirst && !s.isUpdating()
+	if addsInstance && !c.withinQuota(x.as, s) {
 		return false
 	}
 	node, given, ok := x.place()
@@ -64,10 +65,11 @@ func (c *reconciler) finish(t *api.Task, slots []slot) {
 	held := d.OnHold(t.Name)
 	for i := range slots {
 		s := &slots[i]
+		updateHeld := held && s.isUpdating()
 		switch {
-		case s.next == slotHealthy && !(held && s.isUpdating()):
+		case s.next == slotHealthy && !updateHeld:
 			c.takeOver(s)
-		case held && failed(d) && s.isUpdating():
+		case updateHeld && failed(d):
 			c.abandon(s, d.Change())
 		}
 	}
@@ -98,8 +100,10 @@ func (c *reconciler) abandon(s *slot, reason api.Reason) {
 // isUpdating reports whether the slot's instance is being replaced by a newer version that is already running or
 // placed.
 func (s *slot) isUpdating() bool {
-	return s.state == slotOutdated && (s.next == slotStarting || s.next == slotHealthy) &&
-		(s.beside == nil || s.beside.Version != s.last.Version)
+	if s.state != slotOutdated || !s.hasSuccessor() {
+		return false
+	}
+	return s.beside == nil || s.beside.Version != s.last.Version
 }
 
 // firstFree takes slots from the lists, in order, until the concurrency limit is reached. busy is the number of
@@ -130,10 +134,11 @@ func (c *reconciler) waitsFor(t *api.Task, s *slot) api.Reason {
 	if s.next != slotVacant {
 		name, row, state = reason.NewInstance.New(name), s.beside, s.next
 	}
+	running := row != nil && row.Phase == api.PhaseRunning
 	switch {
 	case state == slotStopping:
 		return reason.AwaitStop.New(name)
-	case state == slotStarting && row != nil && row.Live() && row.Phase == api.PhaseRunning:
+	case state == slotStarting && running:
 		return reason.AwaitHealth.New(name, "")
 	case state == slotStarting, state == slotIgnored:
 		return reason.AwaitStart.New(name, "")
@@ -156,11 +161,18 @@ func (c *reconciler) replaceInOrder(r *request, slots []slot, next []int) {
 		c.stopOlder(r, slots, next, c.whyReplaced())
 		return
 	}
-	switch rest := c.startSuccessors(r, slots, next, false); {
-	case len(rest) == 0, c.full:
-	case slices.ContainsFunc(c.job.Tasks, c.freesRoomSoon):
+	rest := c.startSuccessors(r, slots, next, false)
+	if len(rest) == 0 || c.full {
+		return
+	}
+	if slices.ContainsFunc(c.job.Tasks, c.freesRoomSoon) {
 		// An instance is about to stop and free its resources. Wait for the evaluation that its exit will trigger.
-	case c.displacePreviews(r, &slots[rest[0]]):
+		return
+	}
+	if c.displacePreviews(r, &slots[rest[0]]) {
+		return
+	}
+	switch {
 	case r.task.Update.Order == api.OrderStartFirst:
 		c.explainNoRoomForBoth(r, slots, next, rest, `order = "start-first"`)
 	case !c.withinQuota(r, &slots[rest[0]]):
@@ -174,9 +186,15 @@ func (c *reconciler) replaceInOrder(r *request, slots []slot, next []int) {
 func (c *reconciler) freesRoomSoon(t *api.Task) bool {
 	held := c.state.Deployment(c.job.Name).OnHold(t.Name)
 	for _, rows := range c.heldSlots(t) {
-		switch in := c.occupants(rows); {
-		case in.holder == nil || in.holder.Disconnected:
-		case in.stopping != nil, !held && in.successor != nil && in.successor.Health == api.HealthHealthy:
+		in := c.occupants(rows)
+		if in.holder == nil || in.holder.Disconnected {
+			continue
+		}
+		if in.stopping != nil {
+			return true
+		}
+		successorHealthy := in.successor != nil && in.successor.Health == api.HealthHealthy
+		if successorHealthy && !held {
 			return true
 		}
 	}
@@ -232,8 +250,10 @@ func (c *reconciler) optionalHolders(r *request) (holders map[int][]*model.Alloc
 		}
 	}
 	for _, t := range c.job.Tasks {
-		if t.Name == r.task.Name || t.Update.Order != api.OrderAuto || t.StopsFirst(c.job.Type) != "" ||
-			d.OnHold(t.Name) {
+		if t.Name == r.task.Name || d.OnHold(t.Name) {
+			continue
+		}
+		if t.Update.Order != api.OrderAuto || t.StopsFirst(c.job.Type) != "" {
 			continue
 		}
 		for _, rows := range c.heldSlots(t) {
@@ -241,7 +261,8 @@ func (c *reconciler) optionalHolders(r *request) (holders map[int][]*model.Alloc
 			if in.holder == nil || in.holder.Version == c.job.Version {
 				continue
 			}
-			if replaced[in.holder.ID] || (in.successor != nil && in.successor.Version == c.job.Version) {
+			hasNewSuccessor := in.successor != nil && in.successor.Version == c.job.Version
+			if replaced[in.holder.ID] || hasNewSuccessor {
 				set(&holders, in.holder.NodeOrdinal, append(holders[in.holder.NodeOrdinal], in.holder))
 			}
 		}

@@ -96,8 +96,7 @@ func newRequest(v *view, job *api.Job, t *api.Task) *request {
 // canReplace reports whether a replacement would fit on any node once the old instance has stopped. The old instance's
 // resources are treated as free, but its ports and devices are not.
 func (r *request) canReplace(old *model.AllocationRow) bool {
-	own := old.NodeOrdinal
-	if own >= 0 && r.feasible.has(own) && r.task.Reserved().Fits(r.view.free[own].Add(old.Held)) {
+	if r.fitsAfterStop(old) {
 		return true
 	}
 	for node := 0; node < len(r.view.nodes) && !r.job.Type.EveryNode(); node++ {
@@ -106,6 +105,16 @@ func (r *request) canReplace(old *model.AllocationRow) bool {
 		}
 	}
 	return false
+}
+
+// fitsAfterStop reports whether the old instance's node passes the fixed filters, and has enough resources for a new
+// instance once the old one has stopped.
+func (r *request) fitsAfterStop(old *model.AllocationRow) bool {
+	node := old.NodeOrdinal
+	if node < 0 || !r.feasible.has(node) {
+		return false
+	}
+	return r.task.Reserved().Fits(r.view.free[node].Add(old.Held))
 }
 
 // markKept records that an instance is being kept on the given node.

@@ -58,7 +58,9 @@ func (c *reconciler) exhaustedReason(t *api.Task) api.Reason {
 	if t.MayEnd() {
 		return ""
 	}
-	if t.Rescheduling(c.job.Type).Attempts == 0 || (t.MaxRunDuration > 0 && t.Reschedule == (api.Reschedule{})) {
+	// A timeout is only rescheduled with an explicit policy.
+	timeoutIsFinal := t.MaxRunDuration > 0 && t.Reschedule == (api.Reschedule{})
+	if t.Rescheduling(c.job.Type).Attempts == 0 || timeoutIsFinal {
 		return reason.ReschedulingOff.New()
 	}
 	return reason.RescheduleLimit.New()

@@ -86,7 +86,7 @@ type State interface {
 	NodeRows(node string) iter.Seq[model.AllocationRow]
 	// Quota returns a namespace's limits and usage. The usage only matters if a limit is set.
 	Quota(namespace api.Root) api.QuotaStatus
-	// Previews returns all previews. Their instances give way to those of other jobs.
+	// Previews returns all previews. Other jobs preempt their instances.
 	Previews() []api.Preview
 	// Rebalancing returns the current rebalance, or nil.
 	Rebalancing() *model.Rebalance
@@ -225,25 +225,7 @@ func (b *batch) process(e *api.Evaluation) model.JobPlan {
 	for row := range b.state.JobRows(e.Job) {
 		c.rows = append(c.rows, row)
 	}
-	switch {
-	case job == nil || job.Stopped || job.Launches():
-		c.stopAll()
-	case !job.Run.HasTurn():
-	case job.OneOff != nil:
-		c.oneOff()
-	default:
-		c.stopUnwanted()
-		c.whole = c.findWholeJob()
-		if c.moveWhole() {
-			break
-		}
-		for _, t := range job.Tasks {
-			c.task(t)
-		}
-		c.reclaimRoom()
-		c.reserveWaiting()
-		c.limitWait()
-	}
+	c.reconcile()
 	if c.result.WakeAt != 0 && c.result.Status == api.EvalComplete {
 		c.result.Status = api.EvalWaiting
 	}
@@ -256,4 +238,31 @@ func (b *batch) process(e *api.Evaluation) model.JobPlan {
 	}
 	result.Message = reason.Limit(reason.Join(c.messages...), maxMessage)
 	return result
+}
+
+// reconcile plans the changes to the job's instances.
+func (c *reconciler) reconcile() {
+	job := c.job
+	if job == nil || job.Stopped || job.Launches() {
+		c.stopAll()
+		return
+	}
+	if !job.Run.HasTurn() {
+		return
+	}
+	if job.OneOff != nil {
+		c.oneOff()
+		return
+	}
+	c.stopUnwanted()
+	c.whole = c.findWholeJob()
+	if c.moveWhole() {
+		return
+	}
+	for _, t := range job.Tasks {
+		c.task(t)
+	}
+	c.reclaimRoom()
+	c.reserveWaiting()
+	c.limitWait()
 }

@@ -113,7 +113,10 @@ func (r *request) roundRobin(rows []model.AllocationRow) scoring {
 		last = int(v.base % uint64(size))
 		var newest *model.AllocationRow
 		for i := range rows {
-			if rows[i].NodeOrdinal >= 0 && (newest == nil || rows[i].ID > newest.ID) {
+			if rows[i].NodeOrdinal < 0 {
+				continue
+			}
+			if newest == nil || rows[i].ID > newest.ID {
 				newest, last = &rows[i], rows[i].NodeOrdinal
 			}
 		}

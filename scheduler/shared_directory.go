@@ -59,7 +59,8 @@ func (r *request) behind(l *api.WriteLock) (_ *request, advice api.Reason) {
 // hold, a drain also moves instances of the version before.
 func (r *request) migrate() api.Migrate {
 	m := r.task.Migrate
-	if len(r.task.LockedDirectories()) > 0 || (r.before != nil && len(r.before.task.LockedDirectories()) > 0) {
+	previousLocks := r.before != nil && len(r.before.task.LockedDirectories()) > 0
+	if len(r.task.LockedDirectories()) > 0 || previousLocks {
 		m.Order = api.OrderStopFirst
 	}
 	return m

@@ -51,21 +51,31 @@ type slot struct {
 	nextRetry *retry
 }
 
+// upToDate reports whether the slot's instance is starting or healthy, and has the job's current version.
+func (s *slot) upToDate() bool { return s.state == slotStarting || s.state == slotHealthy }
+
+// lastIsLive reports whether the slot has had an instance, and the most recent one has not ended.
+func (s *slot) lastIsLive() bool { return s.last != nil && s.last.Live() }
+
+// hasSuccessor reports whether a replacement is starting or running alongside the slot's instance.
+func (s *slot) hasSuccessor() bool { return s.next == slotStarting || s.next == slotHealthy }
+
 // hasTwo reports whether a slot has two instances, which is the maximum.
-func (s *slot) hasTwo() bool {
-	return s.next == slotStarting || s.next == slotHealthy || s.next == slotStopping
-}
+func (s *slot) hasTwo() bool { return s.hasSuccessor() || s.next == slotStopping }
 
 // missing reports whether the slot once had an instance but is now empty. A slot whose instance is stopping counts as
 // empty.
 func (s *slot) missing() bool {
-	return (s.state <= slotWaiting || s.state == slotStopping) && s.last != nil
+	empty := s.state <= slotWaiting || s.state == slotStopping
+	return empty && s.last != nil
 }
 
 // broken reports whether a slot has no healthy instance and is not expected to recover soon.
 func (s *slot) broken() bool {
-	return s.state == slotFailed || s.state == slotRetry ||
-		(s.state == slotDisconnected && s.last.Health != api.HealthHealthy)
+	if s.state == slotDisconnected {
+		return s.last.Health != api.HealthHealthy
+	}
+	return s.state == slotFailed || s.state == slotRetry
 }
 
 // occupants holds a slot's instances by role. Any field may be nil.
@@ -140,8 +150,7 @@ func (c *reconciler) slot(r *request, number uint32, rows []model.AllocationRow)
 	case in.outgoing() != nil: // The slot already has two instances, which is the maximum.
 		s.beside, s.next = in.outgoing(), slotStopping
 	case in.ended != nil && in.ended.Replaces == in.holder.ID:
-		if c.endedState(in.ended, c.job.Version) == slotFailed ||
-			(in.ended.FailedPermanently() && c.movedAtOldVersion(r, in.holder, in.ended)) {
+		if c.replacementFailed(r, in.holder, in.ended) {
 			s.beside, s.next = in.ended, slotFailed
 		} else if in.ended.Desired == api.DesiredStop {
 			s.beside = in.ended
@@ -150,6 +159,15 @@ func (c *reconciler) slot(r *request, number uint32, rows []model.AllocationRow)
 		}
 	}
 	return s
+}
+
+// replacementFailed reports whether the holder's replacement, which has ended, counts as failed. A replacement with an
+// older version only counts if a drain placed it.
+func (c *reconciler) replacementFailed(r *request, holder, ended *model.AllocationRow) bool {
+	if c.endedState(ended, c.job.Version) == slotFailed {
+		return true
+	}
+	return ended.FailedPermanently() && c.movedAtOldVersion(r, holder, ended)
 }
 
 // holderState returns the state of a slot that is occupied by the given allocation.
@@ -181,13 +199,26 @@ func (c *reconciler) emptySlot(r *request, number uint32, in occupants) slot {
 	case in.ended != nil:
 		s = c.endedSlot(r.task, number, in.ended)
 	}
-	if s.state == slotVacant && r.before != nil && !c.hasMovedOn(r, number, s.last) {
+	if s.state == slotVacant && c.needsPrevious(r, &s) {
 		c.fillInPrevious(r.before, &s)
 	}
-	if s.state == slotVacant && r.waits && (c.isFirstStart(r, s.last) || c.job.HeldBy(r.task.Name) != "") {
+	if s.state == slotVacant && c.mustWait(r, &s) {
 		s.state = slotWaiting
 	}
 	return s
+}
+
+// needsPrevious reports whether a vacant slot should get the previous version instead of the current one.
+func (c *reconciler) needsPrevious(r *request, s *slot) bool {
+	return r.before != nil && !c.hasMovedOn(r, s.number, s.last)
+}
+
+// mustWait reports whether a vacant slot has to wait for the task's dependencies or for a release step.
+func (c *reconciler) mustWait(r *request, s *slot) bool {
+	if !r.waits {
+		return false
+	}
+	return c.isFirstStart(r, s.last) || c.job.HeldBy(r.task.Name) != ""
 }
 
 // slotWithout returns the state the slot would be in if its instance were lost. If a replacement has already failed,
@@ -218,14 +249,17 @@ func (c *reconciler) endedState(row *model.AllocationRow, version uint64) slotSt
 // endedSlot classifies a slot whose last allocation is terminal, applying the reschedule policy.
 func (c *reconciler) endedSlot(t *api.Task, number uint32, row *model.AllocationRow) slot {
 	s := slot{number: number, state: c.endedState(row, c.job.Version), last: row}
-	switch {
-	case row.Version != c.job.Version || row.Desired == api.DesiredStop:
-	case s.state == slotVacant: // the instance was lost or its port was taken, so this does not count as an attempt
+	if row.Version != c.job.Version || row.Desired == api.DesiredStop {
+		return s
+	}
+	switch s.state {
+	case slotVacant: // the instance was lost or its port was taken, so this does not count as an attempt
 		s.retry = c.sameAttempt(row)
-	case s.state == slotFailed && row.Failure == model.FailureTimeout && t.Reschedule == (api.Reschedule{}):
+	case slotFailed:
 		// A retry would probably time out too, so timeouts are only rescheduled with an explicit policy.
-	case s.state == slotFailed:
-		c.reschedule(t, &s, slotVacant)
+		if row.Failure != model.FailureTimeout || t.Reschedule != (api.Reschedule{}) {
+			c.reschedule(t, &s, slotVacant)
+		}
 	}
 	return s
 }

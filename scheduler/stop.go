@@ -43,14 +43,23 @@ func (c *reconciler) stopSurplus(r *request) {
 	for number, rows := range c.heldSlots(r.task) {
 		in := c.occupants(rows)
 		h, successor := in.holder, in.successor
-		switch {
-		case h == nil:
-		case (h.Replaces != 0 ||
-			(in.ended != nil && in.ended.Phase == api.PhaseComplete)) && c.completed(r.task, number):
+		if h == nil {
+			continue
+		}
+		otherCompleted := in.ended != nil && in.ended.Phase == api.PhaseComplete
+		mayHaveCompleted := h.Replaces != 0 || otherCompleted
+		if mayHaveCompleted && c.completed(r.task, number) {
 			c.stop(h, reason.CompletedBefore.New()) // another instance in this slot has completed
-		case c.disconnected(h):
+			continue
+		}
+		if c.disconnected(h) {
 			c.stopDisconnected(r, h, successor)
-		case successor == nil:
+			continue
+		}
+		if successor == nil {
+			continue
+		}
+		switch {
 		case successor.Disconnected:
 			c.stop(successor, reason.NeverTookOver.New())
 		case c.reconnected(r, h, successor):
@@ -78,11 +87,13 @@ func (c *reconciler) stopRemoved() {
 		if _, known := kept[row.Task]; !known {
 			kept[row.Task] = c.awaitsRenamed(row) || c.outlastsRelease(row)
 		}
-		switch {
-		case !kept[row.Task]:
-		case row.NodeOrdinal < 0 || c.down(row) || c.stopsNow(row):
+		if !kept[row.Task] {
+			continue
+		}
+		nodeGone := row.NodeOrdinal < 0 || c.down(row)
+		if nodeGone || c.stopsNow(row) {
 			c.stop(row, why)
-		default:
+		} else {
 			c.wake(time.Unix(0, c.options.Now).Add(renameRecheck))
 		}
 	}

@@ -20,14 +20,16 @@ func (c *reconciler) stopInOrder(ends func(task string) bool, why api.Reason) {
 	var rows []*model.AllocationRow
 	o := stopOrder{live: map[string]bool{}, waits: map[*api.Task]stopWait{}}
 	for i := range c.rows {
-		switch row := &c.rows[i]; {
-		case !row.Live() || !ends(row.Task):
-		case row.NodeOrdinal < 0 || c.down(row):
-			c.stop(row, why)
-		default:
-			o.live[row.Task] = true
-			rows = append(rows, row)
+		row := &c.rows[i]
+		if !row.Live() || !ends(row.Task) {
+			continue
 		}
+		if row.NodeOrdinal < 0 || c.down(row) {
+			c.stop(row, why)
+			continue
+		}
+		o.live[row.Task] = true
+		rows = append(rows, row)
 	}
 	reported := ""
 	for _, row := range rows {

@@ -72,8 +72,11 @@ func (c *reconciler) slotOfNode(r *request, number uint32, rows []model.Allocati
 func (c *reconciler) stopOnUnsuitableNodes(r *request) {
 	for _, rows := range c.heldSlots(r.task) {
 		for i := range rows {
-			if row := &rows[i]; row.Version != c.job.Version &&
-				(row.NodeOrdinal < 0 || !r.allowed.has(row.NodeOrdinal)) {
+			row := &rows[i]
+			if row.Version == c.job.Version {
+				continue
+			}
+			if row.NodeOrdinal < 0 || !r.allowed.has(row.NodeOrdinal) {
 				c.stop(row, reason.NodeUnwanted.New())
 			}
 		}

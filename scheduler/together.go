@@ -70,9 +70,12 @@ func (c *reconciler) findWholeJob() *wholeJob {
 	return w
 }
 
-// runs reports whether the instance may be running, and hasn't been given up.
+// runs reports whether the instance may be running. An instance that is stopping on a down node doesn't count.
 func (w *wholeJob) runs(row *model.AllocationRow) bool {
-	return row.Live() && row.NodeOrdinal >= 0 && (row.Wanted() || !w.c.down(row))
+	if !row.Live() || row.NodeOrdinal < 0 {
+		return false
+	}
+	return row.Wanted() || !w.c.down(row)
 }
 
 func (w *wholeJob) add(row *model.AllocationRow) {
@@ -82,9 +85,18 @@ func (w *wholeJob) add(row *model.AllocationRow) {
 	if row.Live() {
 		w.held[row.NodeOrdinal] = w.held[row.NodeOrdinal].Add(row.Held)
 	}
-	if l := w.latest; l == nil || (row.Live() && !l.Live()) || (row.Live() == l.Live() && row.ID > l.ID) {
+	if w.latest == nil || supersedes(row, w.latest) {
 		w.latest = row
 	}
+}
+
+// supersedes reports whether a is a better sign than b of where the job runs: a live instance goes before one that has
+// ended, and then a newer one before an older one.
+func supersedes(a, b *model.AllocationRow) bool {
+	if a.Live() != b.Live() {
+		return a.Live()
+	}
+	return a.ID > b.ID
 }
 
 // pinnedTo returns the node that the job stays on. family names the job and its one-off jobs.
@@ -124,6 +136,11 @@ func (w *wholeJob) mustLeave(node int) bool {
 
 func (w *wholeJob) creates(volume string) bool {
 	return slices.ContainsFunc(w.requests, func(r *request) bool { return r.creates(volume) })
+}
+
+// otherTaskCreates reports whether the job creates the volume, but r's task doesn't.
+func (w *wholeJob) otherTaskCreates(r *request, volume string) bool {
+	return !r.creates(volume) && w.creates(volume)
 }
 
 func (r *request) creates(volume string) bool {
@@ -189,13 +206,17 @@ func (w *wholeJob) rulesOut(node int) api.Reason {
 	_, present := w.held[node]
 	for _, r := range w.requests {
 		for f := range r.failedFilters(node) {
-			switch {
-			case f.Kind == api.FilterVolume && !r.creates(f.Name) && w.creates(f.Name): // Its writer decides.
-			case f.rank >= len(r.fixed) && present: // The job itself may hold the port, the device or the volume.
-			case f.Kind == api.FilterDistinctHosts, f.Kind.Numeric() && f.Kind != api.FilterDynamicPorts:
-			default:
-				return reason.TogetherTask.New(r.task.Name, new(f.failure(n)).Reason())
+			if f.Kind == api.FilterVolume && w.otherTaskCreates(r, f.Name) {
+				continue // The filter of that task decides.
 			}
+			if f.rank >= len(r.fixed) && present {
+				continue // The job itself may hold the port, the device or the volume.
+			}
+			aboutRoom := f.Kind.Numeric() && f.Kind != api.FilterDynamicPorts
+			if aboutRoom || f.Kind == api.FilterDistinctHosts {
+				continue
+			}
+			return reason.TogetherTask.New(r.task.Name, new(f.failure(n)).Reason())
 		}
 	}
 	return ""
@@ -244,7 +265,10 @@ func (c *reconciler) request(job *api.Job, t *api.Task) *request {
 // moveWhole stops the instances that are not on the job's node. It reports whether the job has to wait for them.
 func (c *reconciler) moveWhole() bool {
 	w := c.whole
-	if w == nil || w.node < 0 || !slices.ContainsFunc(w.live, func(node int) bool { return node != w.node }) {
+	if w == nil || w.node < 0 {
+		return false
+	}
+	if !slices.ContainsFunc(w.live, func(node int) bool { return node != w.node }) {
 		return false
 	}
 	c.result.Status = api.EvalBlocked
@@ -311,25 +335,43 @@ func (r *request) togetherAdvice(from *api.Node) api.Reason {
 		}
 	}
 	for b := range r.view.state.VolumeBindings(r.job.VolumeOwner(), "") {
-		switch n := r.view.node(b.NodeID); {
-		case !r.job.Needs(b):
-		case n == from:
-			volumes = append(volumes, b.Volume)
-		case n == nil || !n.Ready() || r.blocksMove(n, from) || (n.ID == latest.Node && !r.blocksMove(from, n)):
-			return "" // That volume has to come here, which its own task says.
-		default:
-			to = n.Name
+		if !r.job.Needs(b) {
+			continue
 		}
+		n := r.view.node(b.NodeID)
+		if n == from {
+			volumes = append(volumes, b.Volume)
+			continue
+		}
+		if !r.canGatherOn(n, from, latest.Node) {
+			return "" // That volume has to move here instead. The advice for its own task says so.
+		}
+		to = n.Name
 	}
 	slices.Sort(volumes)
 	return reason.TogetherBound.New(from.Name, to, strings.Join(slices.Compact(volumes), " "))
 }
 
+// canGatherOn reports whether the job's data should move between two nodes that both have some of it. The data only
+// moves back to the node where the job last ran if the other direction is blocked. to may be nil.
+func (r *request) canGatherOn(to, from *api.Node, lastRanOn string) bool {
+	if to == nil || !to.Ready() {
+		return false
+	}
+	if r.blocksMove(to, from) {
+		return false
+	}
+	return to.ID != lastRanOn || r.blocksMove(from, to)
+}
+
 // blocksMove reports whether a node's configuration has a directory under the name of a volume that the job has on
-// another node. No move replaces that.
+// another node. A move can't replace such a directory.
 func (r *request) blocksMove(to, from *api.Node) bool {
 	for b := range r.view.state.VolumeBindings(r.job.VolumeOwner(), "") {
-		if v := to.Volume(b.Volume); v != nil && v.Made == nil && b.NodeID == from.ID && r.job.Needs(b) {
+		if b.NodeID != from.ID || !r.job.Needs(b) {
+			continue
+		}
+		if v := to.Volume(b.Volume); v != nil && v.Made == nil {
 			return true
 		}
 	}

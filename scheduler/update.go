@@ -92,8 +92,10 @@ func (c *reconciler) successorFailed(s *slot) bool {
 
 // oldIsStopping reports whether an outdated instance in the slot is stopping.
 func (c *reconciler) oldIsStopping(s *slot) bool {
-	return (s.state == slotStopping && s.last.Version != c.job.Version) || (s.next == slotStopping &&
-		s.beside.Version != c.job.Version)
+	if s.state == slotStopping && s.last.Version != c.job.Version {
+		return true
+	}
+	return s.next == slotStopping && s.beside.Version != c.job.Version
 }
 
 // replaceOlder replaces as many outdated instances as the limit allows. Unhealthy instances are replaced first to
@@ -140,8 +142,7 @@ func (c *reconciler) stopOlder(r *request, slots []slot, next []int, why api.Rea
 		begun := c.replace(replacement{slot: s, order: api.OrderStopFirst, as: r, reason: why,
 			place: func() (int, grant, bool) {
 				own := r.forSlot(s.number)
-				preempts := c.preemptsByPriority(r) && !(own.narrowed && own.feasible.empty())
-				return 0, grant{}, freed.Fits(ask) && (!r.worthKeeping(s.last) || preempts || own.canReplace(s.last))
+				return 0, grant{}, freed.Fits(ask) && c.mayStopFirst(r, own, s.last)
 			}})
 		if begun {
 			stays.Placed++
@@ -165,6 +166,19 @@ func (c *reconciler) stopOlder(r *request, slots []slot, next []int, why api.Rea
 		}
 		c.result.Explanations = append(c.result.Explanations, stays)
 	}
+}
+
+// mayStopFirst reports whether an outdated instance may stop before its replacement is placed. It may if it is not
+// worth keeping, or if the replacement can expect to find room. own is the request for the instance's slot.
+func (c *reconciler) mayStopFirst(r, own *request, old *model.AllocationRow) bool {
+	if !r.worthKeeping(old) {
+		return true
+	}
+	hasNoNode := own.narrowed && own.feasible.empty()
+	if c.preemptsByPriority(r) && !hasNoNode {
+		return true
+	}
+	return own.canReplace(old)
 }
 
 // worthKeeping reports whether an outdated instance is better than none. On a full disk, even an unhealthy one is:
@@ -195,7 +209,7 @@ func (c *reconciler) startSuccessors(r *request, slots []slot, next []int, canar
 				return nil
 			}
 			if r.task.Update.Order != api.OrderStartFirst && r.freesOtherNode(s.last, sole) {
-				return []int{i} // The next ones wait for it.
+				return []int{i} // The remaining slots wait for this one.
 			}
 		}
 		place := func() (int, grant, bool) { return nodes.next(r, s.number, s.nextRetry.avoid(c.view)) }
@@ -248,8 +262,10 @@ func (c *reconciler) explainNoRoomForBoth(r *request, slots []slot, next, rest [
 // separately.
 func (c *reconciler) reportLeftovers(t *api.Task, slots []slot) {
 	two := slices.IndexFunc(slots, func(s slot) bool {
-		return s.next == slotStarting && (s.state == slotHealthy || s.state == slotStarting) &&
-			c.evicting(s.last) == nil && c.moveOf(s.last.ID) == nil
+		if s.next != slotStarting || !s.upToDate() {
+			return false
+		}
+		return c.evicting(s.last) == nil && c.moveOf(s.last.ID) == nil
 	})
 	if two >= 0 {
 		c.result.Status = api.EvalBlocked
@@ -257,7 +273,10 @@ func (c *reconciler) reportLeftovers(t *api.Task, slots []slot) {
 		return
 	}
 	filled := slices.IndexFunc(slots, func(s slot) bool { return s.state == slotIgnored })
-	if filled >= 0 && !c.job.Type.EveryNode() && c.state.Deployment(c.job.Name).Unpromoted(t.Name) {
+	if filled < 0 || c.job.Type.EveryNode() {
+		return
+	}
+	if c.state.Deployment(c.job.Name).Unpromoted(t.Name) {
 		c.waitInUpdate(c.waitsFor(t, &slots[filled]))
 	}
 }
@@ -270,20 +289,27 @@ func (c *reconciler) previous(r *request) *request {
 	d := c.state.Deployment(c.job.Name)
 	// A migration can take long, and the old version has to keep serving until then.
 	migrating := d != nil && d.Before != 0 && c.heldByRelease(r.task)
-	if (!d.OnHold(r.task.Name) && !migrating) || d.Automatic {
+	held := d.OnHold(r.task.Name) || migrating
+	if !held || d.Automatic {
 		return nil
 	}
 	failed := map[uint64]bool{} // for each older version, whether one of its instances failed
 	for _, rows := range c.bySlot(r.task) {
 		in := c.occupants(rows)
 		if last := in.last(); c.outdated(r, last) {
-			failed[last.Version] = failed[last.Version] || (last.FailedPermanently() && last.Desired == api.DesiredRun)
+			lastFailed := last.FailedPermanently() && last.Desired == api.DesiredRun
+			failed[last.Version] = failed[last.Version] || lastFailed
 		}
 	}
 	var before *api.Job
 	for _, version := range slices.Sorted(maps.Keys(failed)) {
 		j := c.state.JobVersion(c.job.Name, version)
-		if j != nil && (j.Stable || !failed[version]) && (before == nil || j.Stable || !before.Stable) {
+		if j == nil {
+			continue
+		}
+		foundStable := before != nil && before.Stable
+		isFallback := !foundStable && !failed[version]
+		if j.Stable || isFallback {
 			before = j
 		}
 	}
@@ -305,7 +331,8 @@ func (c *reconciler) hasMovedOn(r *request, number uint32, last *model.Allocatio
 	before := r.before.task.ForSlot(number)
 	for _, volume := range c.job.BoundVolumes(r.task.ForSlot(number)) {
 		for b := range c.state.VolumeBindings(c.job.VolumeOwner(), volume) {
-			if b.Task == r.task.Name && b.Slot == number && !before.Uses(volume) {
+			ofSlot := b.Task == r.task.Name && b.Slot == number
+			if ofSlot && !before.Uses(volume) {
 				return true
 			}
 		}
@@ -328,5 +355,8 @@ func (c *reconciler) fillInPrevious(before *request, s *slot) {
 
 // outdated reports whether the instance is from an older job version and its task has since changed. row may be nil.
 func (c *reconciler) outdated(r *request, row *model.AllocationRow) bool {
-	return row != nil && row.Version != c.job.Version && (!c.unchanged(r, row) || c.needsReload(r, row))
+	if row == nil || row.Version == c.job.Version {
+		return false
+	}
+	return !c.unchanged(r, row) || c.needsReload(r, row)
 }

@@ -12,10 +12,14 @@ func (c *reconciler) updateInPlace(r *request) {
 	for _, rows := range c.heldSlots(r.task) {
 		for i := range rows {
 			row := &rows[i]
-			switch {
-			case !row.Wanted():
+			if !row.Wanted() {
 				continue
-			case row.Version == c.job.Version:
+			}
+			if row.Version == c.job.Version {
+				r.markKept(row.NodeOrdinal)
+				continue
+			}
+			switch {
 			case !c.unchanged(r, row) || !r.canStayOn(row.NodeOrdinal):
 				continue
 			case c.defersReload(r, row):
@@ -70,8 +74,10 @@ func (c *reconciler) needsReload(r *request, row *model.AllocationRow) bool {
 // defersReload reports whether an in-place update must be deferred to the rolling update. A disconnected instance is
 // updated immediately, because the deployment could not finish otherwise.
 func (c *reconciler) defersReload(r *request, row *model.AllocationRow) bool {
-	return !c.options.ReloadAtOnce && c.needsReload(r, row) &&
-		(!row.Disconnected || c.state.Deployment(c.job.Name).OnHold(r.task.Name))
+	if c.options.ReloadAtOnce || !c.needsReload(r, row) {
+		return false
+	}
+	return !row.Disconnected || c.state.Deployment(c.job.Name).OnHold(r.task.Name)
 }
 
 // reload reloads the instances in the given slots. It returns the slots whose instances must be replaced instead.

@@ -42,17 +42,23 @@ func TestUpdateRespectsMaxParallel(t *testing.T) {
 		version(2, "v2")
 		was := map[uint32]bool{} // slots whose new instance has been healthy at least once
 		act := func(row model.AllocationRow, choice int) {
-			switch {
-			case !row.Live():
-			case row.Desired == api.DesiredStop:
+			if !row.Live() {
+				return
+			}
+			if row.Desired == api.DesiredStop {
 				w.Report(row.ID, api.PhaseComplete, model.FailureNone)
-			case row.Version == 1:
-			case choice == 0:
+				return
+			}
+			if row.Version == 1 {
+				return
+			}
+			switch choice {
+			case 0:
 				w.Report(row.ID, api.PhasePending, model.FailureNone)
-			case choice == 1:
+			case 1:
 				w.Report(row.ID, api.PhaseRunning, model.FailureNone)
 				w.SetHealth(row.ID, api.HealthUnknown)
-			case choice == 2:
+			case 2:
 				w.Report(row.ID, api.PhaseRunning, model.FailureNone)
 				w.SetHealth(row.ID, api.HealthUnhealthy)
 			default:

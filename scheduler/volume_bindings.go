@@ -17,7 +17,7 @@ import (
 
 // bindings holds a task's volume bindings.
 type bindings struct {
-	bySlot map[uint32][]api.VolumeBinding // for what isn't the job's own; never iterated
+	bySlot map[uint32][]api.VolumeBinding // excludes the job's own volumes; never iterated
 	// taken records the single-writer volumes that are already bound to a slot, keyed by node ID.
 	taken map[string]string
 	// foreign records the volumes that belong to other jobs, keyed by node ID.
@@ -26,11 +26,12 @@ type bindings struct {
 	requests map[string]*request
 	// unclaimed holds the volumes that unbound slots must use before any other.
 	unclaimed []*unclaimedVolumes
-	// claims has the requests that bind a slot.
+	// claims holds the task's volume requests that bind a slot to a node.
 	claims []api.VolumeRequest
-	// siblings counts the slots by the ID of the node with their volumes. It is nil unless each has its own.
+	// siblings counts the slots whose volumes are on each node, by node ID. It is nil unless the task has several
+	// slots, and each has a volume of its own.
 	siblings map[string]int
-	// hostPaths is set if the task writes to any.
+	// hostPaths is set if the task has host paths that bind a slot to a node.
 	hostPaths bool
 }
 
@@ -39,7 +40,7 @@ func (r *request) loadBindings() {
 	r.bound.hostPaths = len(r.job.BoundHostPaths(r.task, nil)) > 0
 	r.bound.claims = r.job.BoundClaims(r.task)
 	for _, claim := range r.bound.claims {
-		r.bound.requests = map[string]*request{} // The copies for the slots must share it. See claimVolumes.
+		r.bound.requests = map[string]*request{} // The slots' requests must share this map. See claimVolumes.
 		if !claim.Own() {
 			r.loadDirectories(claim)
 			r.loadForeignVolumes(claim.Source)
@@ -57,7 +58,8 @@ func (r *request) loadBindings() {
 
 // loadDirectories finds out whose data is in the directories that nodes offer under one name.
 func (r *request) loadDirectories(claim api.VolumeRequest) {
-	volume, single := claim.Source, claim.Access == api.AccessSingleWriter
+	volume := claim.Source
+	singleWriter := claim.Access == api.AccessSingleWriter
 	for rest := slices.Collect(r.view.state.VolumeBindings(r.job.VolumeOwner(), volume)); len(rest) > 0; {
 		end := 1
 		for end < len(rest) && rest[end].Slot == rest[0].Slot {
@@ -65,19 +67,19 @@ func (r *request) loadDirectories(claim api.VolumeRequest) {
 		}
 		if b, ok := r.job.BindingOf(r.task.Name, rest[:end]); ok {
 			set(&r.bound.bySlot, b.Slot, append(r.bound.bySlot[b.Slot], b))
-			if single {
+			if singleWriter {
 				set(&r.bound.taken, b.NodeID, volume)
 			}
 		}
 		rest = rest[end:]
 	}
-	if single && !r.job.Type.Completes() {
+	if singleWriter && !r.job.Type.Completes() {
 		r.loadOtherTasksVolumes(volume)
 	}
 	r.bound.unclaimed = append(r.bound.unclaimed, r.findUnclaimed(claim))
 }
 
-// homesOf returns the volumes that keep a slot on a node, with those that this batch has placed.
+// homesOf returns the volumes that keep a slot on a node, including those that this batch has placed.
 func (r *request) homesOf(slot uint32) []api.VolumeBinding {
 	homes := slices.Clone(r.bound.bySlot[slot])
 	for _, claim := range r.job.BoundClaims(r.task.ForSlot(slot)) {
@@ -108,14 +110,15 @@ func (r *request) refusing(slot uint32) *api.Volume {
 // claimVolumes records a placement on the node. It decides where new volumes are created. Once the directories with
 // data are taken, the task's remaining slots may start empty.
 func (r *request) claimVolumes(node int) {
-	n, isNew := r.view.nodes[node], false
+	n := r.view.nodes[node]
+	createsVolume := false
 	for _, claim := range r.job.BoundClaims(r.task) {
 		if claim.Own() && n.Volume(claim.Source) == nil {
 			set(&r.view.volumeHomes, claim.Source, node)
-			isNew = true
+			createsVolume = true
 		}
 	}
-	if isNew && r.bound.siblings != nil {
+	if createsVolume && r.bound.siblings != nil {
 		r.bound.siblings[n.ID]++
 	}
 	for _, u := range r.bound.unclaimed {
@@ -129,14 +132,18 @@ func (r *request) claimVolumes(node int) {
 }
 
 // reconnecting reports whether a node that has yet to account for its instances will soon be either ready or down.
-func reconnecting(n *api.Node) bool { return n != nil && n.Status != api.NodeDown && !n.EngineDown() }
+func reconnecting(n *api.Node) bool { return isUp(n) && !n.EngineDown() }
+
+// isUp reports whether a node exists and is not down. It need not be ready.
+func isUp(n *api.Node) bool { return n != nil && n.Status != api.NodeDown }
 
 // loadOtherTasksVolumes keeps the task out of a directory that another task of the job writes to, even while that task
 // is restarting.
 func (r *request) loadOtherTasksVolumes(volume string) {
 	for b := range r.view.state.VolumeBindings(r.job.VolumeOwner(), volume) {
 		t := r.job.Task(b.Task)
-		if t != nil && t.Name != r.task.Name && t.Writes(volume) {
+		otherTask := t != nil && t.Name != r.task.Name
+		if otherTask && t.Writes(volume) {
 			set(&r.bound.taken, b.NodeID, volume)
 		}
 	}
@@ -149,7 +156,8 @@ func (r *request) forSlot(slot uint32) *request {
 	if len(r.bound.claims)+len(onHost) == 0 {
 		return r
 	}
-	own, key := r.homesOf(slot), ""
+	own := r.homesOf(slot)
+	key := ""
 	if r.task.ForSlot(slot) != r.task {
 		key = fmt.Sprint(slot)
 	}
@@ -215,10 +223,10 @@ func (r *request) narrow(slot uint32, own []api.VolumeBinding) *request {
 
 // lacksData returns the reason a slot with the given bindings cannot use the volumes on n, or "" if it can.
 func (r *request) lacksData(own []api.VolumeBinding, n *api.Node) api.Reason {
-	has := func(volume string) bool {
+	boundTo := func(volume string) bool {
 		return slices.ContainsFunc(own, func(b api.VolumeBinding) bool { return b.Volume == volume })
 	}
-	if volume := r.bound.taken[n.ID]; volume != "" && !has(volume) {
+	if volume := r.bound.taken[n.ID]; volume != "" && !boundTo(volume) {
 		return reason.VolumeOfOther.New(volume)
 	}
 	for _, b := range own {
@@ -247,8 +255,10 @@ func (r *request) lacksData(own []api.VolumeBinding, n *api.Node) api.Reason {
 // has the same name. If so, it returns the old node's short ID and status. Otherwise, it returns empty values.
 func (r *request) replacedNode(b api.VolumeBinding) (id string, status api.NodeStatus) {
 	old := r.view.node(b.NodeID)
-	if (old != nil && old.Status != api.NodeDown) ||
-		!slices.ContainsFunc(r.view.nodes, func(n *api.Node) bool { return n != old && n.Name == b.NodeName }) {
+	if isUp(old) {
+		return "", ""
+	}
+	if !slices.ContainsFunc(r.view.nodes, func(n *api.Node) bool { return n != old && n.Name == b.NodeName }) {
 		return "", ""
 	}
 	const shortID = 8
@@ -272,7 +282,8 @@ func (r *request) dataAdvice(slot uint32) api.Reason {
 // volumeAdvice suggests a command to create, move or release the slot's volumes. It returns "" if no command would
 // help.
 func (r *request) volumeAdvice(slot uint32) api.Reason {
-	own, name := r.homesOf(slot), api.InstanceName(r.job.Name, r.task.Name, slot)
+	own := r.homesOf(slot)
+	name := api.InstanceName(r.job.Name, r.task.Name, slot)
 	if v := r.refusing(slot); v.ID != "" {
 		return r.refusalAdvice(v)
 	}
@@ -281,9 +292,9 @@ func (r *request) volumeAdvice(slot uint32) api.Reason {
 	for _, b := range own {
 		n := r.view.node(b.NodeID)
 		switch {
-		case n != nil && n.Status != api.NodeDown && slices.Contains(n.MovingVolumes, b.Volume):
+		case isUp(n) && slices.Contains(n.MovingVolumes, b.Volume):
 			return reason.BoundMoving.New(name, b.Volume)
-		case n == nil || n.Status == api.NodeDown || b.State == api.CopyMissing:
+		case !isUp(n) || b.State == api.CopyMissing:
 			return r.lostAdvice(name, b)
 		case home == nil || home == n:
 			home = n
@@ -318,7 +329,7 @@ func (r *request) moveAdvice(name string, volumes []string, home *api.Node, own 
 		}
 		return advice
 	}
-	for _, other := range own { // Gather them at the first, so that repeated advice has one direction.
+	for _, other := range own { // Prefer the first volume's node, so that repeated advice doesn't change direction.
 		for _, b := range own {
 			to := r.view.node(other.NodeID)
 			if b.NodeID != to.ID && to.Ready() && to.Volume(b.Volume) == nil {
@@ -350,14 +361,22 @@ func (r *request) lostAdvice(name string, b api.VolumeBinding) api.Reason {
 
 // mayContinue reports whether a node's volume is unused, and likely to hold the data of a binding.
 func (r *request) mayContinue(n *api.Node, v *api.NodeVolume, b api.VolumeBinding) bool {
-	if n.Status != api.NodeReady || v.ID == "" || v.Empty || v.Emptied || !v.Namespaces.Allows(r.job.Namespace()) ||
-		v.Replaced || slices.Contains(n.MovingVolumes, v.Name) {
+	if n.Status != api.NodeReady || !v.Namespaces.Allows(r.job.Namespace()) {
+		return false
+	}
+	if v.ID == "" || v.Empty || v.Emptied {
+		return false
+	}
+	if v.Replaced || slices.Contains(n.MovingVolumes, v.Name) {
 		return false
 	}
 	used := slices.ContainsFunc(r.view.state.VolumeBindingsOn(n.ID, v.Name), func(o api.VolumeBinding) bool {
 		return n.ID != b.NodeID || o.Copy == v.ID
 	})
-	return !used && (v.Made != nil || v.Label.Owner == r.job.VolumeOwner() || v.ID == b.Copy || n.Name == b.NodeName)
+	if used {
+		return false
+	}
+	return v.Made != nil || v.Label.Owner == r.job.VolumeOwner() || v.ID == b.Copy || n.Name == b.NodeName
 }
 
 // createAdvice suggests a command to create a required volume on one of the candidate nodes if no node has it yet. It
@@ -369,19 +388,21 @@ func (r *request) createAdvice(candidates []*api.Node) api.Reason {
 		node = candidates[0].Name
 	}
 	for _, v := range r.task.Volumes {
-		has := func(n *api.Node) bool {
-			return n.Volume(v.Source) != nil && n.Status != api.NodeDown &&
-				!slices.Contains(n.SpareCopies, v.Source)
+		hasVolume := func(n *api.Node) bool {
+			return n.Volume(v.Source) != nil && isUp(n) && !slices.Contains(n.SpareCopies, v.Source)
 		}
-		switch {
-		case len(candidates) == 0, v.Kind != api.VolumeOffered, slices.ContainsFunc(r.view.nodes, has):
-		case v.Source != api.OfferedVolume(namespace, v.AsDeclared()) && !v.Reads():
+		if len(candidates) == 0 || v.Kind != api.VolumeOffered {
+			continue
+		}
+		if slices.ContainsFunc(r.view.nodes, hasVolume) {
+			continue
+		}
+		if v.Source != api.OfferedVolume(namespace, v.AsDeclared()) && !v.Reads() {
 			// Only a node's configuration can give a volume this name.
 			return reason.CreateInstead.New(v.Source, api.QualifiedName(namespace, r.job.OwnVolume(v.AsDeclared())),
 				node)
-		default:
-			return reason.CreateVolume.New(api.QualifiedName(namespace, v.Source), node)
 		}
+		return reason.CreateVolume.New(api.QualifiedName(namespace, v.Source), node)
 	}
 	return ""
 }

@@ -22,13 +22,17 @@ type foreignVolume struct {
 // loadForeignVolumes records the nodes on which the named volume belongs to another job.
 func (r *request) loadForeignVolumes(volume string) {
 	for node, n := range r.view.nodes {
-		if v := n.Volume(volume); v == nil || !r.allowed.has(node) ||
-			!v.Namespaces.Allows(r.job.Namespace()) {
+		v := n.Volume(volume)
+		if v == nil {
+			continue
+		}
+		if !r.allowed.has(node) || !v.Namespaces.Allows(r.job.Namespace()) {
 			continue
 		}
 		bound := r.view.state.VolumeBindingsOn(n.ID, volume)
 		own := slices.ContainsFunc(bound, func(b api.VolumeBinding) bool { return b.Job == r.job.VolumeOwner() })
-		if len(bound) == 0 || own || r.sharesWith(bound, n.Volume(volume).Made == nil) {
+		ofOtherJobs := len(bound) > 0 && !own
+		if !ofOtherJobs || r.sharesWith(bound, v.Made == nil) {
 			continue
 		}
 		f := foreignVolume{volume: volume, owner: model.NameSeenBy(r.job.Name, bound[0].Job), left: true,
@@ -70,12 +74,13 @@ func (r *request) sharesWith(bound []api.VolumeBinding, onHost bool) bool {
 func (r *request) ownerAdvice() api.Reason {
 	for _, n := range r.view.nodes {
 		f := r.bound.foreign[n.ID]
-		switch {
-		case f.left && (f.elsewhere || len(r.bound.taken) > 0): // A handover is for all of a job's instances.
-			return r.leftAdvice(n, f.volume, f.owner)
-		case f.left:
-			return reason.StoppedJobData.New(f.volume, r.view.nameOrID(n), f.owner, r.job.VolumeOwner())
+		if !f.left {
+			continue
 		}
+		if f.elsewhere || len(r.bound.taken) > 0 { // A handover is for all of a job's instances.
+			return r.leftAdvice(n, f.volume, f.owner)
+		}
+		return reason.StoppedJobData.New(f.volume, r.view.nameOrID(n), f.owner, r.job.VolumeOwner())
 	}
 	return ""
 }
@@ -114,8 +119,11 @@ func (r *request) scaledDownAdvice() api.Reason {
 	}
 	for node, n := range r.view.nodes {
 		volume := r.bound.taken[n.ID]
-		if volume != "" && r.feasible.has(node) && r.view.volumes(node)[volume].Writers == 0 &&
-			!slices.ContainsFunc(r.view.state.VolumeBindingsOn(n.ID, volume), needed) {
+		if volume == "" || !r.feasible.has(node) {
+			continue
+		}
+		idle := r.view.volumes(node)[volume].Writers == 0
+		if idle && !slices.ContainsFunc(r.view.state.VolumeBindingsOn(n.ID, volume), needed) {
 			return r.leftAdvice(n, volume, r.job.Name)
 		}
 	}
@@ -125,17 +133,21 @@ func (r *request) scaledDownAdvice() api.Reason {
 // perInstanceAdvice explains that the task has more instances than there are nodes for their volumes. It returns "" if
 // that is not the problem.
 func (r *request) perInstanceAdvice() api.Reason {
+	if r.task.Count < 2 || r.job.Type.EveryNode() {
+		return ""
+	}
 	for _, v := range r.task.Volumes {
-		if v.Access != api.AccessSingleWriter || v.Own() || r.task.Count < 2 || r.job.Type.EveryNode() {
+		if v.Access != api.AccessSingleWriter || v.Own() {
 			continue
 		}
 		used, free := 0, 0
 		for node, n := range r.view.nodes {
-			switch {
-			case !r.feasible.has(node), r.bound.foreign[n.ID].left:
-			case r.bound.taken[n.ID] != "" || r.view.volumes(node)[v.Source].Writers > 0:
+			if !r.feasible.has(node) || r.bound.foreign[n.ID].left {
+				continue
+			}
+			if r.bound.taken[n.ID] != "" || r.view.volumes(node)[v.Source].Writers > 0 {
 				used++
-			default:
+			} else {
 				free++
 			}
 		}

@@ -19,10 +19,21 @@ func (r *request) findUnclaimed(claim api.VolumeRequest) *unclaimedVolumes {
 	volume := claim.Source
 	u := &unclaimedVolumes{volume: volume}
 	for node, n := range r.view.nodes {
-		switch v := n.Volume(volume); {
-		case v == nil || !r.allowed.has(node) || n.Status == api.NodeDown:
-		case n.LacksVolume(r.job, &claim) != "" && !slices.Contains(n.MovingVolumes, volume):
-		case len(r.view.state.VolumeBindingsOn(n.ID, volume)) > 0 || r.view.volumes(node)[volume].Writers > 0:
+		v := n.Volume(volume)
+		if v == nil {
+			continue
+		}
+		if !r.allowed.has(node) || n.Status == api.NodeDown {
+			continue
+		}
+		if n.LacksVolume(r.job, &claim) != "" && !slices.Contains(n.MovingVolumes, volume) {
+			continue
+		}
+		claimed := len(r.view.state.VolumeBindingsOn(n.ID, volume)) > 0 || r.view.volumes(node)[volume].Writers > 0
+		if claimed {
+			continue
+		}
+		switch {
 		case !v.Empty:
 			u.withData = append(u.withData, n)
 		case r.feasible.has(node):

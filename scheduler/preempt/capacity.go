@@ -71,7 +71,10 @@ func (r *Capacity) of(node int) *nodeCapacity {
 func (r *Capacity) Reserve(ask api.Resources, priority int, nodes iter.Seq[int]) (node int, stops []Instance, ok bool) {
 	for n := range nodes {
 		chosen, fits := r.of(n).choose(ask, priority)
-		if fits && (!ok || cheaper(chosen, stops)) {
+		if !fits {
+			continue
+		}
+		if !ok || cheaper(chosen, stops) {
 			node = n
 			stops = chosen
 			ok = true

@@ -76,8 +76,10 @@ func Assess(d *model.Deployment, job *api.Job, rows iter.Seq[model.AllocationRow
 	for row := range rows {
 		j.noteStop(&row)
 		c := j.tasks[row.Task]
+		if c == nil {
+			continue
+		}
 		switch {
-		case c == nil:
 		case int64(row.Slot) < int64(c.task.Count):
 			j.count(c, &row)
 		case row.Version != d.Version && row.Wanted():
@@ -170,8 +172,11 @@ func (j *assessment) count(c *count, row *model.AllocationRow) {
 
 // note records what the tasks that depend on this one need to know about an instance.
 func (c *count) note(row *model.AllocationRow, ours bool) {
-	c.outdated = c.outdated || (!ours && row.Wanted())
-	if ours && (row.FailedPermanently() || row.Restarts > 0 || row.Health == api.HealthUnhealthy) {
+	if !ours {
+		c.outdated = c.outdated || row.Wanted()
+		return
+	}
+	if row.FailedPermanently() || row.Restarts > 0 || row.Health == api.HealthUnhealthy {
 		c.troubled = append(c.troubled, *row)
 	}
 }
@@ -192,10 +197,17 @@ func (j *assessment) countWanted(c *count, row *model.AllocationRow, excused boo
 	}
 }
 
-// failsDeployment judges an ended instance of the target version. An old one only matters if its slot stays empty.
+// failsDeployment reports whether an instance of the target version that has ended fails the deployment. If it was
+// placed before the deployment started or resumed, it only does so if its task may end and its slot stays empty.
 func (j *assessment) failsDeployment(c *count, row *model.AllocationRow) bool {
-	final := c.task.MayEnd() && !c.extra[row.Slot] && !c.healthy[row.Slot]
-	return row.FailedPermanently() && row.Desired == api.DesiredRun && (j.isNew(row) || final)
+	if !row.FailedPermanently() || row.Desired != api.DesiredRun {
+		return false
+	}
+	if j.isNew(row) {
+		return true
+	}
+	slotEmpty := !c.extra[row.Slot] && !c.healthy[row.Slot]
+	return c.task.MayEnd() && slotEmpty
 }
 
 // addCompleted counts the completed slots. Their allocations may have an older version, or be gone.
@@ -216,6 +228,7 @@ func (c *count) addCompleted(job *api.Job, w Waits) {
 func (c *count) allowance(row *model.AllocationRow) time.Duration {
 	switch {
 	case row.Phase != api.PhaseRunning:
+		return 0
 	case c.mustComplete:
 		return api.MaxHold
 	case row.Health == api.HealthUnknown && row.Failure == model.FailureNone:
@@ -227,9 +240,7 @@ func (c *count) allowance(row *model.AllocationRow) time.Duration {
 // checkStarting fails the deployment if an instance of the target version can't become healthy in time.
 func (j *assessment) checkStarting(c *count, row *model.AllocationRow) {
 	j.starting = true
-	// Looking at the node's other allocations is costly, so it is left until it matters.
-	if j.ahead != nil && row.Phase < api.PhaseRunning && row.Restarts == 0 &&
-		j.now.Sub(j.since(row)) >= c.task.Update.HealthyDeadline/2 {
+	if j.ahead != nil && j.startsSlowly(c, row) { // Looking at the node's other allocations is costly.
 		row.ProgressAt = max(row.ProgressAt, j.ahead(row.ID))
 	}
 	j.workedAt = max(j.workedAt, row.ProgressAt)
@@ -252,9 +263,18 @@ func (j *assessment) checkStarting(c *count, row *model.AllocationRow) {
 	}
 }
 
+// startsSlowly reports whether an instance has used half of its healthy_deadline and is still in its first start.
+func (j *assessment) startsSlowly(c *count, row *model.AllocationRow) bool {
+	firstStart := row.Phase < api.PhaseRunning && row.Restarts == 0
+	return firstStart && j.now.Sub(j.since(row)) >= c.task.Update.HealthyDeadline/2
+}
+
 // noteStop counts the stop of an old instance as progress until its ProgressAt, which may be in the future.
 func (j *assessment) noteStop(row *model.AllocationRow) {
-	if row.Version != j.d.Version && row.Live() && row.Desired == api.DesiredStop && !row.Disconnected {
+	if row.Version == j.d.Version || row.Disconnected {
+		return
+	}
+	if row.Live() && row.Desired == api.DesiredStop {
 		j.workedAt = max(j.workedAt, row.ProgressAt)
 	}
 }
@@ -291,13 +311,19 @@ func imageFailure(f model.Failure, t *api.Task) reason.Args1[string] {
 
 // excuses reports whether an outage of the instance's node keeps it from becoming healthy or from being replaced.
 func (j *assessment) excuses(row *model.AllocationRow) bool {
+	if row.Failure != model.FailureEngine {
+		return false
+	}
 	done := row.Version == j.d.Version && row.Live() && row.Proven()
-	return row.Failure == model.FailureEngine && !done && j.now.Before(j.d.CreatedAt.Add(api.MaxHold))
+	return !done && j.now.Before(j.d.CreatedAt.Add(api.MaxHold))
 }
 
 // heldUp reports whether the deployment only waits for an outage to end. Instances on working nodes keep their
 // deadlines, so that an outage can't hide a bad version.
-func (j *assessment) heldUp(s sum) bool { return j.outage && !j.starting && !(s.unpromoted && s.ready) }
+func (j *assessment) heldUp(s sum) bool {
+	awaitsPromotion := s.unpromoted && s.ready
+	return j.outage && !j.starting && !awaitsPromotion
+}
 
 // awaitRecovery keeps the deadlines fresh, so that the instances have most of their time when the outage ends.
 func (j *assessment) awaitRecovery(v *Outcome, progress api.Reason) {

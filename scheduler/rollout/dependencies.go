@@ -17,10 +17,13 @@ func (j *assessment) checkDependencies() {
 		}
 		for _, d := range t.DependsOn {
 			due, met := model.DependencyDeadline(d, j.job, j.d), j.tasks[d.Task].meets(d)
+			if due.IsZero() {
+				continue
+			}
+			if !c.newest.Before(due.Add(-d.Timeout)) {
+				continue // The task has started, so the condition must already have been met.
+			}
 			switch {
-			case due.IsZero():
-			case !c.newest.Before(due.Add(-d.Timeout)):
-				// The task has started, so the condition must already have been met.
 			case due.After(j.now) && slices.Contains(met, false):
 				j.next = api.Earliest(j.next, due)
 			case !slices.Contains(met, false):
@@ -66,7 +69,8 @@ func (j *assessment) checkEnded() {
 	updating := slices.ContainsFunc(j.job.Tasks, func(t *api.Task) bool {
 		c := j.tasks[t.Name]
 		started := c.meets(api.Dependency{Condition: api.DependRunning, Optional: true})
-		return (c.outdated || slices.Contains(started, false)) && !j.isStuck(c, stuck)
+		unfinished := c.outdated || slices.Contains(started, false)
+		return unfinished && !j.isStuck(c, stuck)
 	})
 	if updating && !first.task.Update.AutoRevert && j.cause == "" {
 		j.awaitsDependent = true
@@ -81,8 +85,11 @@ func (j *assessment) isStuck(c *count, known map[string]bool) bool {
 	if _, ok := known[c.Task]; !ok {
 		known[c.Task] = c.ended != nil || slices.ContainsFunc(c.task.DependsOn, func(d api.Dependency) bool {
 			on := j.tasks[d.Task]
-			return (!d.Optional || (on.ended == nil && on.outdated)) && slices.Contains(on.meets(d), false) &&
-				j.isStuck(on, known)
+			awaitsUpdate := on.ended == nil && on.outdated
+			if d.Optional && !awaitsUpdate {
+				return false
+			}
+			return slices.Contains(on.meets(d), false) && j.isStuck(on, known)
 		})
 	}
 	return known[c.Task]

@@ -177,8 +177,10 @@ func (c *cell) heed(before *fsm.Snapshot, plan *model.Plan) {
 			row, _ := before.Row(stop.Allocation)
 			c.note("stop web[%d] #%d v%d %s: %s", row.Slot, row.ID, row.Version, row.Health,
 				wording.Reason(stop.Reason))
+			if row.Health != api.HealthHealthy {
+				continue
+			}
 			switch {
-			case row.Health != api.HealthHealthy:
 			case reason.Has(stop.Reason, reason.ReplacementHealthy):
 				if slots[row.Slot].healthy == 0 {
 					c.fatalf("web[%d] has no healthy instance left", row.Slot)

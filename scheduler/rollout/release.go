@@ -28,11 +28,15 @@ func (j *assessment) checkReleases(runs []model.OneOffRun) {
 	}
 	for i := range runs {
 		run := &runs[i]
+		if run.Job.IsConsole() {
+			continue
+		}
 		c := j.tasks[run.Task()]
 		ours := c != nil && c.Release == run.Job.Name
+		// A step that was submitted before the deployment resumed doesn't count.
+		newlyFailed := run.Status == api.OneOffFailed && !run.Job.SubmittedAt.Before(j.d.Since)
 		switch {
-		case run.Job.IsConsole():
-		case ours && run.Status == api.OneOffFailed && !run.Job.SubmittedAt.Before(j.d.Since) && j.cause == "":
+		case ours && newlyFailed && j.cause == "":
 			j.cause, j.culprit = reason.ReleaseFailed.New(run.Task()), run.Allocation
 			if volumes := run.Job.OneOff.ReadOnly; len(volumes) > 0 {
 				j.advice = reason.ReleaseReadOnly.New(volumes[0])

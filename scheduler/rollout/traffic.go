@@ -79,21 +79,16 @@ func Compare(old, next []model.RequestSample) (c Comparison) {
 	all, recent := newBaseline(old), newBaseline(recentOf(old, next[len(next)-1].Age))
 	used := map[group]int{}
 	for _, s := range next {
-		url, page := group{byURL, s.URL}, group{byPage, s.Page}
-		measure, once := url, []group(nil)
-		switch visitor := (group{byVisitor, s.Visitor}); {
-		case all.groups[url].requests > 0:
-		case all.groups[page].requests > 0:
-			measure, once = page, []group{url}
-		case all.groups[visitor].requests > 0:
-			measure, once = visitor, []group{page}
-		default:
-			measure, once = group{}, []group{page, visitor}
-		}
+		measure, once := groupsFor(s, all.groups)
 		// If something else breaks during the rollout, only the old version's latest requests show it.
 		known, share := all.groups[measure].requests, max(all.share(s), recent.share(s))
-		if (s.Failed && share >= brokenShare) || used[measure] >= maxExtrapolation*known ||
-			slices.ContainsFunc(once, func(g group) bool { return used[g] > 0 }) {
+		if s.Failed && share >= brokenShare {
+			continue // The old version fails such requests too.
+		}
+		if used[measure] >= maxExtrapolation*known {
+			continue
+		}
+		if slices.ContainsFunc(once, func(g group) bool { return used[g] > 0 }) {
 			continue
 		}
 		used[measure]++
@@ -118,6 +113,23 @@ func recentOf(samples []model.RequestSample, age time.Duration) []model.RequestS
 		return cmp.Compare(s.Age, age)
 	})
 	return samples[:min(max(n, minRecent), len(samples))]
+}
+
+// groupsFor returns the narrowest group of the old version's requests that s can be measured by. It also returns the
+// narrower groups of s, which the old version doesn't know. Each of those counts only once.
+func groupsFor(s model.RequestSample, old map[group]failures) (measure group, once []group) {
+	url := group{byURL, s.URL}
+	page := group{byPage, s.Page}
+	visitor := group{byVisitor, s.Visitor}
+	switch {
+	case old[url].requests > 0:
+		return url, nil
+	case old[page].requests > 0:
+		return page, []group{url}
+	case old[visitor].requests > 0:
+		return visitor, []group{page}
+	}
+	return group{}, []group{page, visitor}
 }
 
 // Busy reports whether the old version had steady traffic when the rollout began, which was the given time ago. Only

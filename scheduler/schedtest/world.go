@@ -169,9 +169,15 @@ func (w *World) RescheduleHistory(id api.ID) model.RescheduleHistory {
 	past := w.histories[id]
 	last, _, _ := w.Allocation(id)
 	for _, row := range slices.Backward(w.rows[last.Job]) {
-		if row.Task == last.Task && row.Slot == last.Slot && row.Version == last.Version &&
-			row.Desired == api.DesiredRun && row.Phase == api.PhaseFailed && row.Failure.AvoidsNode() &&
-			!slices.Contains(past.FailedNodes, row.Node) {
+		sameSlot := row.Task == last.Task && row.Slot == last.Slot
+		if !sameSlot || row.Version != last.Version {
+			continue
+		}
+		failed := row.Desired == api.DesiredRun && row.Phase == api.PhaseFailed
+		if !failed || !row.Failure.AvoidsNode() {
+			continue
+		}
+		if !slices.Contains(past.FailedNodes, row.Node) {
 			past.FailedNodes = append(past.FailedNodes, row.Node)
 		}
 	}
@@ -234,8 +240,10 @@ func (w *World) Report(id api.ID, phase api.Phase, failure model.Failure) {
 	}
 	row.Phase, row.Health, row.Failure = phase, model.HealthOf(phase, api.HealthHealthy), failure
 	w.put(row, w.grants[id])
-	if j := w.Job(row.Job); j != nil && j.Type.Completes() && phase == api.PhaseComplete &&
-		row.Desired == api.DesiredRun {
+	if phase != api.PhaseComplete || row.Desired != api.DesiredRun {
+		return
+	}
+	if j := w.Job(row.Job); j != nil && j.Type.Completes() {
 		set(&w.done, worldSlot{row.Job, row.Task, row.Version, row.Slot}, true)
 	}
 }
@@ -247,7 +255,9 @@ func (w *World) StartedAt(id api.ID) int64 { return w.started[id] }
 func (w *World) stop(id api.ID) {
 	w.change(id, func(row *model.AllocationRow) {
 		row.Desired = api.DesiredStop
-		if at, found := w.ordinal(row.Node); found && w.nodes[at].Status == api.NodeDown && row.Live() {
+		at, found := w.ordinal(row.Node)
+		nodeDown := found && w.nodes[at].Status == api.NodeDown
+		if nodeDown && row.Live() {
 			row.Phase, row.Health = api.PhaseLost, api.HealthUnknown
 		}
 	})
@@ -525,7 +535,8 @@ func (w *World) bind(job *api.Job, p *model.Placement) {
 // VolumeBindings implements State.
 func (w *World) VolumeBindings(owner, volume string) iter.Seq[api.VolumeBinding] {
 	return slices.Values(slices.DeleteFunc(slices.Clone(w.bindings), func(b api.VolumeBinding) bool {
-		return b.Job != owner || (volume != "" && b.Volume != volume)
+		otherVolume := volume != "" && b.Volume != volume
+		return b.Job != owner || otherVolume
 	}))
 }
 
@@ -537,7 +548,8 @@ func (w *World) WriteLocks() (locks []api.WriteLock) {
 	for _, rows := range w.rows {
 		for _, row := range rows {
 			j := w.JobVersion(row.Job, row.Version)
-			if j == nil || (!row.Live() && row.Phase != api.PhaseLost) {
+			mayWrite := row.Live() || row.Phase == api.PhaseLost
+			if j == nil || !mayWrite {
 				continue
 			}
 			i, _ := w.ordinal(row.Node)

@@ -180,12 +180,17 @@ func (d *draft) VolumesHeld(node int) map[string]api.VolumeUsers {
 
 // holdVolumes records the instance's volume usage in the given map.
 func (d *draft) holdVolumes(held map[string]api.VolumeUsers, row *model.AllocationRow) {
-	if j := d.JobVersion(row.Job, row.Version); row.Live() && j != nil && j.Task(row.Task) != nil {
-		for _, v := range api.VolumeClaims(j.Task(row.Task).ForSlot(row.Slot).Volumes) {
-			hold := held[v.Source]
-			hold.Add(v.Access)
-			held[v.Source] = hold
-		}
+	if !row.Live() {
+		return
+	}
+	j := d.JobVersion(row.Job, row.Version)
+	if j == nil || j.Task(row.Task) == nil {
+		return
+	}
+	for _, v := range api.VolumeClaims(j.Task(row.Task).ForSlot(row.Slot).Volumes) {
+		hold := held[v.Source]
+		hold.Add(v.Access)
+		held[v.Source] = hold
 	}
 }
 
@@ -235,7 +240,10 @@ func (d *draft) Completed(job, task string, version uint64, slot uint32) bool {
 		return false
 	}
 	a, b := old.Task(task), assumed.Task(task)
-	return a != nil && b != nil && api.SameLineage(a, b) && d.State.Completed(job, task, old.Version, slot)
+	if a == nil || b == nil {
+		return false
+	}
+	return api.SameLineage(a, b) && d.State.Completed(job, task, old.Version, slot)
 }
 
 // Deployment implements scheduler.State. Hypothetical job versions have no deployment.

@@ -118,8 +118,10 @@ func (f *future) advance(jobs []string) (changed bool) {
 
 func (f *future) startAndStop(job string) (changed bool) {
 	for _, i := range f.instances[job] {
+		if !i.Live() {
+			continue
+		}
 		switch {
-		case !i.Live():
 		case i.Desired == api.DesiredStop:
 			i.Phase = api.PhaseComplete
 			f.release(i.AllocationRow, i.ports, i.claims)
@@ -139,8 +141,10 @@ func (f *future) startAndStop(job string) (changed bool) {
 
 // Completed implements scheduler.State.
 func (f *future) Completed(job, task string, version uint64, slot uint32) bool {
-	return (f.completed[slotOfJob{taskOf{job, task}, slot}] && version == f.Job(job).Version) ||
-		f.draft.Completed(job, task, version, slot)
+	if f.completed[slotOfJob{taskOf{job, task}, slot}] && version == f.Job(job).Version {
+		return true
+	}
+	return f.draft.Completed(job, task, version, slot)
 }
 
 func (f *future) becomeHealthy(job string) (changed bool) {
@@ -178,7 +182,10 @@ func (f *future) JobRows(job string) iter.Seq[model.AllocationRow] {
 		all := f.instances[job]
 		for n, i := range all {
 			latest := n+1 == len(all) || all[n+1].Slot != i.Slot || all[n+1].Task != i.Task
-			if (i.Live() || latest) && !yield(i.AllocationRow) {
+			if !latest && !i.Live() {
+				continue
+			}
+			if !yield(i.AllocationRow) {
 				return
 			}
 		}

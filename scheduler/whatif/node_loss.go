@@ -101,7 +101,10 @@ func (m *simulation) firstMissing(p *model.JobPlan, task string) uint32 {
 		}
 	}
 	for row := range m.JobRows(p.Job) {
-		if row.Task == task && m.fateByJob[p.Job][row.ID] == losesNode && !placed[row.Slot] {
+		if row.Task != task || placed[row.Slot] {
+			continue
+		}
+		if m.fateByJob[p.Job][row.ID] == losesNode {
 			return row.Slot
 		}
 	}
@@ -200,7 +203,8 @@ func newCensus(s State, nodes int) *census {
 		}
 		at = -1
 		j := s.Job(job)
-		if j != nil && !j.Stopped && !j.Type.EveryNode() && j.Task(task) != nil {
+		active := j != nil && !j.Stopped
+		if active && !j.Type.EveryNode() && j.Task(task) != nil {
 			at = int32(len(c.tasks))
 			t := j.Task(task)
 			c.tasks = append(c.tasks, taskCount{job: j, task: t, held: make([]uint64, t.Count/64+1)})

@@ -111,8 +111,8 @@ func (p *planning) submit(j *api.Job) api.JobForecast {
 	reruns := model.Reruns(old, &assumed, p.State.Deployment(j.Name), p.State.Completed)
 	if old != nil {
 		f.ModifyIndex, f.Starts = old.ModifyIndex, old.Stopped
-		if f.Diff.Kind == api.DiffNone && !old.Stopped && !model.RetriesRelease(old, j, p.State.Deployment(j.Name)) &&
-			!model.RetriesFailure(old, p.State.JobRows(j.Name)) && len(reruns) == 0 {
+		unchanged := f.Diff.Kind == api.DiffNone && !old.Stopped && len(reruns) == 0
+		if unchanged && !p.retries(old, j) {
 			f.Version, f.Changed = old.Version, false
 			return f
 		}
@@ -123,6 +123,12 @@ func (p *planning) submit(j *api.Job) api.JobForecast {
 	p.jobs[j.Name] = withoutDependencies(&assumed)
 	p.submitted[j.Name] = j
 	return f
+}
+
+// retries reports whether submitting j retries a failed release step or a failed instance of the old version.
+func (p *planning) retries(old, j *api.Job) bool {
+	return model.RetriesRelease(old, j, p.State.Deployment(j.Name)) ||
+		model.RetriesFailure(old, p.State.JobRows(j.Name))
 }
 
 // withoutDependencies returns j with its task dependencies removed, as if every task had already started.
@@ -167,15 +173,19 @@ func (p *planning) classify(plan *model.JobPlan) {
 		if !row.Live() {
 			continue
 		}
+		if row.Desired == api.DesiredStop { // the instance is already stopping
+			p.end(row, api.PhaseComplete)
+			continue
+		}
 		task := job.Task(row.Task)
+		surplus := task == nil || int64(row.Slot) >= int64(job.Slots(task))
 		switch {
-		case row.Desired == api.DesiredStop: // the instance is already stopping
 		case inPlace[row.ID]:
 			fates[row.ID] = isUpdated
 			row.Version = job.Version
 			p.rows[row.ID] = row
 			continue
-		case task == nil || int64(row.Slot) >= int64(job.Slots(task)) || hasSuccessor(rows[i:]):
+		case surplus || hasSuccessor(rows[i:]):
 			fates[row.ID] = isStopped
 		case stops[row.ID] && job.Type.EveryNode():
 			// The node may no longer match the task, so assume that the instance won't be replaced. If a replacement is
