@@ -146,7 +146,11 @@ func (b *body) duration(name string, to *time.Duration) {
 func (b *body) positiveDuration(name string, to *time.Duration, ifUnset string) {
 	before := b.p.errorCount
 	b.duration(name, to)
-	if a := b.attr(name); a != nil && *to == 0 && b.p.errorCount == before {
+	a := b.attr(name)
+	if a == nil || b.p.errorCount != before {
+		return
+	}
+	if *to == 0 {
 		b.p.addf(a.Expr.Range(), "%s must be positive, got 0s; remove it to %s", name, ifUnset)
 	}
 }
@@ -299,21 +303,23 @@ func (b *body) finish() {
 		return
 	}
 	for _, a := range attributes(b.block.Body) {
-		switch {
-		case slices.Contains(b.attrs, a.Name):
-		case slices.Contains(b.blocks, a.Name):
+		if slices.Contains(b.attrs, a.Name) {
+			continue
+		}
+		if slices.Contains(b.blocks, a.Name) {
 			b.p.addf(a.NameRange, "%s is a block: write %s without =", a.Name,
 				cmp.Or(blockExample(a.Name), a.Name+" { ... }"))
-		default:
+		} else {
 			b.reportUnknownKey(a.Name, a.NameRange, known)
 		}
 	}
 	for _, block := range b.block.Body.Blocks {
-		switch {
-		case slices.Contains(b.blocks, block.Type):
-		case slices.Contains(b.attrs, block.Type):
+		if slices.Contains(b.blocks, block.Type) {
+			continue
+		}
+		if slices.Contains(b.attrs, block.Type) {
 			b.p.addf(block.TypeRange, "%s is an attribute, not a block: use %s = ...", block.Type, block.Type)
-		default:
+		} else {
 			b.reportUnknownKey(block.Type, block.TypeRange, known)
 		}
 	}

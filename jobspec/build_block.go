@@ -81,8 +81,11 @@ func (p *parser) checkBuild(r *body, build api.Build) {
 	}
 	for _, secret := range build.Secrets {
 		size += int(api.StoredSize(secret))
-		switch block := fmt.Sprintf("secret %q", secret.ID); {
-		case size > maxBuildBytes:
+		if size > maxBuildBytes {
+			continue // This is reported below.
+		}
+		block := fmt.Sprintf("secret %q", secret.ID)
+		switch {
 		case !validName.MatchString(secret.ID):
 			at(block, "invalid build secret ID %.40q: use letters, digits and underscores", secret.ID)
 		case secret.Env != "" && secret.File != "":

@@ -11,8 +11,11 @@ func (p *parser) readDisconnect(r *body, t *api.Task, kind api.JobType) {
 	r.text("reconcile", &d.Reconcile)
 	r.positiveDuration("stop_on_client_after", &d.StopOnClientAfter, "keep instances running")
 	for _, key := range []string{"replace", "reconcile"} {
-		switch a := r.attr(key); {
-		case a == nil || r.hasErrors():
+		a := r.attr(key)
+		if a == nil || r.hasErrors() {
+			continue
+		}
+		switch {
 		case kind.EveryNode():
 			p.addf(a.NameRange, "%s is not allowed in a %s job: its instances never move to other nodes", key, kind)
 		case d.LostAfter == 0:
@@ -20,7 +23,8 @@ func (p *parser) readDisconnect(r *body, t *api.Task, kind api.JobType) {
 				"%s requires lost_after: without it, instances are replaced as soon as their node goes down", key)
 		}
 	}
-	if d.LostAfter == 0 && d.StopOnClientAfter == 0 && !r.hasErrors() {
+	empty := d.LostAfter == 0 && d.StopOnClientAfter == 0
+	if empty && !r.hasErrors() {
 		p.addf(r.block.DefRange(), "the disconnect block is empty: set lost_after, stop_on_client_after or both")
 	}
 }

@@ -50,8 +50,10 @@ func (b *body) locate(path []string) (rng hcl.Range, left []string) {
 			return a.Expr.Range(), path[i:]
 		}
 		inner := slices.IndexFunc(here.Body.Blocks, func(c *hclsyntax.Block) bool {
-			return step == c.Type ||
-				(len(c.Labels) == 1 && strings.HasPrefix(step, c.Type) && step == b.p.pathStep(c))
+			if step == c.Type {
+				return true
+			}
+			return len(c.Labels) == 1 && strings.HasPrefix(step, c.Type) && step == b.p.pathStep(c)
 		})
 		if inner < 0 {
 			return here.DefRange(), path[i:]

@@ -30,6 +30,7 @@ func (e *expression) withinLimits(x hclsyntax.Expression) bool {
 	e.p.work += e.cost * (1 + operands)
 	switch {
 	case e.failed:
+		return false
 	case operands > maxOperands:
 		e.addf(x.Range(), "the expression is too long: the limit is %d operands", maxOperands)
 	case !e.p.checkWork(x.Range()):
@@ -100,7 +101,8 @@ func (p *parser) checkOperands(e *expression, ctx *hcl.EvalContext) bool {
 		return true
 	}
 	number := func(v cty.Value) bool { return v.Type() == cty.Number && inRange(v.AsBigFloat()) }
-	key := func(v cty.Value) bool { return number(v) || (v.Type() == cty.String && len(v.AsString()) <= maxIndex) }
+	shortString := func(v cty.Value) bool { return v.Type() == cty.String && len(v.AsString()) <= maxIndex }
+	key := func(v cty.Value) bool { return number(v) || shortString(v) }
 	// Check inner operands first, so that it is safe to evaluate the outer ones.
 	for _, x := range slices.Backward(e.numbers) {
 		if !check(x, number, "must be a number within the supported range") {
@@ -142,7 +144,11 @@ func checkDeep(v cty.Value, depth int) error {
 }
 
 func inRange(f *big.Float) bool {
-	return !f.IsInf() && (f.Sign() == 0 || (f.MantExp(nil) <= maxExponent && f.MantExp(nil) >= -maxExponent))
+	if f.IsInf() {
+		return false
+	}
+	exponent := f.MantExp(nil) // 0 if f is 0
+	return -maxExponent <= exponent && exponent <= maxExponent
 }
 
 // countValues returns the number of values in v, including v itself and all nested values.

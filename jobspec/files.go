@@ -120,7 +120,8 @@ const maxEnvFiles = 16
 // EnvFileNames returns the files that stand for an env file in a namespace: the file itself, and for .env an optional
 // one such as .env.staging, which overrides it.
 func EnvFileNames(name, namespace string) []string {
-	if path.Base(name) != ".env" || namespace == "" || namespace == api.DefaultNamespace {
+	inDefault := namespace == "" || namespace == api.DefaultNamespace
+	if path.Base(name) != ".env" || inDefault {
 		return []string{name}
 	}
 	return []string{name, strings.TrimSuffix(name, ".env") + OwnEnvFile(namespace)}
@@ -128,6 +129,14 @@ func EnvFileNames(name, namespace string) []string {
 
 // OwnEnvFile returns the name of a namespace's env file. Previews share that of their parent.
 func OwnEnvFile(namespace string) string { return ".env." + string(api.RootNamespace(namespace)) }
+
+// isFileName reports whether v is a string that is neither empty nor too long.
+func isFileName(v cty.Value) bool {
+	if v.IsNull() || v.Type() != cty.String {
+		return false
+	}
+	return v.AsString() != "" && len(v.AsString()) <= maxFileName
+}
 
 // envFiles returns the files that env_file names.
 func (b *body) envFiles() (files []api.EnvFile, rng hcl.Range) {
@@ -144,7 +153,7 @@ func (b *body) envFiles() (files []api.EnvFile, rng hcl.Range) {
 		return nil, rng
 	}
 	for _, name := range names {
-		if name.IsNull() || name.Type() != cty.String || name.AsString() == "" || len(name.AsString()) > maxFileName {
+		if !isFileName(name) {
 			b.p.addf(rng, `env_file must be a path or a list of paths, such as ".env"`)
 			return nil, rng
 		}
@@ -167,7 +176,8 @@ func (b *body) readEnv(to *map[string]string, record func(api.EnvFile)) (secret 
 	for i, f := range files {
 		own := map[string]string{}
 		err := b.p.readEnvFile(f.Path, own, firstOf(b.p.inputs, *to, own, env))
-		if errors.Is(err, fs.ErrNotExist) && (f.Optional || record != nil) {
+		mayBeMissing := f.Optional || record != nil
+		if errors.Is(err, fs.ErrNotExist) && mayBeMissing {
 			files[i].Missing = true
 		} else if err != nil {
 			b.p.addf(rng, "%s", err)
@@ -246,7 +256,11 @@ func (p *parser) readVariableFiles() {
 		if !known {
 			env = map[string]string{}
 			for i, file := range EnvFileNames(v.envFile, p.namespace) {
-				if err := p.readEnvFile(file, env, given); err != nil && (i == 0 || !errors.Is(err, fs.ErrNotExist)) {
+				err := p.readEnvFile(file, env, given)
+				if i > 0 && errors.Is(err, fs.ErrNotExist) {
+					continue // Only the first file is required.
+				}
+				if err != nil {
 					p.addf(v.rng, "%s; to do without the file, set CUBE_VAR_%s", err, name)
 					env = nil
 					break

@@ -139,7 +139,8 @@ func parseFormat(format string) (verbs []formatVerb) {
 // check refuses a value that the verb can't format safely.
 func (f formatVerb) check(v cty.Value) error {
 	isText := v.Type() == cty.String && !v.IsNull()
-	if isText && f.plain && (f.letter == 's' || f.letter == 'v') {
+	copiesText := f.plain && (f.letter == 's' || f.letter == 'v')
+	if isText && copiesText {
 		return nil // The text is copied unchanged.
 	}
 	if isText && strings.ContainsRune("bdoxXeEfgG", rune(f.letter)) {

@@ -37,7 +37,8 @@ func sourceTextToText(v cty.Value) cty.Value {
 
 func someNumbersToText(v cty.Value, selected func(number cty.Value) bool) cty.Value {
 	out, err := cty.Transform(v, func(_ cty.Path, v cty.Value) (cty.Value, error) {
-		if v.Type() != cty.Number || v.IsNull() || !v.IsKnown() || !selected(v) {
+		isNumber := v.Type() == cty.Number && !v.IsNull() && v.IsKnown()
+		if !isNumber || !selected(v) {
 			return v, nil
 		}
 		text, err := toString(v)
@@ -132,7 +133,8 @@ func setOperands(n hclsyntax.Node) {
 	case *hclsyntax.BinaryOpExpr:
 		_, left := n.LHS.(*hclsyntax.TemplateExpr)
 		_, right := n.RHS.(*hclsyntax.TemplateExpr)
-		if (left || right) && !takesNumbers(n.Op) {
+		hasString := left || right
+		if hasString && !takesNumbers(n.Op) {
 			// If either side is a string, as in var.release == "1.20", compare both sides as strings.
 			text(&n.LHS)
 			text(&n.RHS)

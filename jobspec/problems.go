@@ -169,8 +169,12 @@ func sanitize(s string) string {
 }
 
 func lowerFirst(s string) string {
-	if len(s) > 1 && s[0] >= 'A' && s[0] <= 'Z' && (s[1] < 'A' || s[1] > 'Z') {
-		return strings.ToLower(s[:1]) + s[1:]
+	isUpper := func(c byte) bool { return c >= 'A' && c <= 'Z' }
+	if len(s) < 2 || !isUpper(s[0]) {
+		return s
 	}
-	return s
+	if isUpper(s[1]) {
+		return s // It starts with an acronym.
+	}
+	return strings.ToLower(s[:1]) + s[1:]
 }

@@ -16,7 +16,10 @@ func readRestart(b *body, t *api.Task, kind api.JobType) {
 			t.Restart.MaxDelay = api.DefaultRestart().MaxDelay
 		}
 		readRestartKeys(r, &t.Restart)
-		if kind.Completes() && !r.hasErrors() && (t.Restart.Attempts < 0 || t.Restart.Mode == api.RestartDelay) {
+		if !kind.Completes() || r.hasErrors() {
+			return
+		}
+		if t.Restart.Attempts < 0 || t.Restart.Mode == api.RestartDelay {
 			// The task asks never to give up, like a service.
 			t.Restart = api.DefaultRestart()
 			readRestartKeys(r, &t.Restart)

@@ -21,7 +21,8 @@ func readRoutes(b *body, t *api.Task) {
 		r.boolean("strip", &route.Strip)
 		r.boolean("sticky", &route.Sticky)
 		route.Canary = r.percentage("canary")
-		if r.text("redirect", &route.Redirect) && route.Redirect != "" && !strings.Contains(route.Redirect, "://") {
+		redirects := r.text("redirect", &route.Redirect) && route.Redirect != ""
+		if redirects && !strings.Contains(route.Redirect, "://") {
 			r.p.addf(r.attr("redirect").Expr.Range(), "invalid redirect %.80q: must start with http:// or https://",
 				route.Redirect)
 		}
@@ -89,7 +90,8 @@ func readRoutePattern(r *body) string {
 	if r.text("host", &host) && strings.Contains(host, "/") {
 		r.p.addf(r.attr("host").Expr.Range(), "invalid host %.80q: it must not include a scheme or a path", host)
 	}
-	if r.text("path", &path) && path != "" && path[0] != '/' {
+	hasPath := r.text("path", &path) && path != ""
+	if hasPath && path[0] != '/' {
 		r.p.addf(r.attr("path").Expr.Range(), "invalid path %.80q: it must start with /", path)
 	}
 	return host + path
@@ -112,13 +114,15 @@ func readExposes(b *body, t *api.Task) {
 
 // textOr is like body.text, but includes the given advice in the error if the value is not a string.
 func (b *body) textOr(name string, to *string, advice string) {
-	switch v, rng, ok := b.value(name, 0); {
-	case !ok:
-	case v.Type() == cty.String:
-		*to = v.AsString()
-	default:
-		b.p.addf(rng, "%s must be a string, not %s; %s", name, typeName(v.Type()), advice)
+	v, rng, ok := b.value(name, 0)
+	if !ok {
+		return
 	}
+	if v.Type() != cty.String {
+		b.p.addf(rng, "%s must be a string, not %s; %s", name, typeName(v.Type()), advice)
+		return
+	}
+	*to = v.AsString()
 }
 
 // percentage reads a value such as "5%". It rejects plain numbers, which would be ambiguous: in an update block,

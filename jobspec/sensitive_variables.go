@@ -66,8 +66,11 @@ func (b *body) hideIn(values *api.SensitiveValues, prefix string) {
 // evaluate returns the value of a key. With hideSensitive, its sensitive parts are replaced by api.RedactedValue.
 func (b *body) evaluate(key string, x hclsyntax.Expression, opts evalOptions) (cty.Value, bool) {
 	v, runtime, ok := b.p.evaluate(x, opts)
-	if !ok || opts&hideSensitive == 0 || !v.ContainsMarked() {
-		return v, ok
+	if !ok {
+		return v, false
+	}
+	if opts&hideSensitive == 0 || !v.ContainsMarked() {
+		return v, true
 	}
 	found := api.SensitiveValues{}
 	v = hide(found, b.hiddenPrefix+key, v)
@@ -100,8 +103,10 @@ func (b *body) evaluate(key string, x hclsyntax.Expression, opts evalOptions) (c
 // hide moves the sensitive strings in v to found. Whatever else is sensitive keeps its mark.
 func hide(found api.SensitiveValues, field string, v cty.Value) cty.Value {
 	plain, marks := v.Unmark()
+	if !v.ContainsMarked() || plain.IsNull() {
+		return v
+	}
 	switch {
-	case !v.ContainsMarked() || plain.IsNull():
 	case plain.Type().IsPrimitiveType():
 		if text, err := toString(plain); err == nil {
 			found[field] = text
@@ -132,7 +137,11 @@ func (p *parser) sensitiveInputs(x hclsyntax.Expression) map[string]string {
 			return nil
 		}
 		path, _ := dotted(reference.Traversal)
-		if name, ok := strings.CutPrefix(path, "var."); ok && p.variables[name] != nil && p.variables[name].sensitive {
+		name, ok := strings.CutPrefix(path, "var.")
+		if !ok {
+			return nil
+		}
+		if v := p.variables[name]; v != nil && v.sensitive {
 			values[name] = p.inputs[name]
 		}
 		return nil

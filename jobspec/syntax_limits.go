@@ -88,7 +88,8 @@ func (p *parser) checkStrings(tokens hclsyntax.Tokens) bool {
 func firstInvalidByte(src []byte) int {
 	for i := 0; i < len(src); {
 		r, n := utf8.DecodeRune(src[i:])
-		if r == 0 || (r == utf8.RuneError && n == 1) {
+		notUTF8 := r == utf8.RuneError && n == 1
+		if r == 0 || notUTF8 {
 			return i
 		}
 		i += n
@@ -105,12 +106,16 @@ func estimateTokens(src []byte) int {
 		digit := c >= '0' && c <= '9'
 		letter := c == '_' || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z')
 		space := c == ' ' || c == '\t' || bytes.HasPrefix(src[i:], []byte("\r\n"))
-		continues := (inName && (letter || digit)) || (inNumber && digit) || !utf8.RuneStart(c)
+		alphanumeric := letter || digit
+		continuesName := inName && alphanumeric
+		continuesNumber := inNumber && digit
+		continues := continuesName || continuesNumber || !utf8.RuneStart(c)
+		startsToken := !space && !continues
 		startsPiece := i > 0 && strings.IndexByte(`"$%`, src[i-1]) >= 0 // In a string, even a space does.
-		if startsPiece || (!space && !continues) {
+		if startsPiece || startsToken {
 			n++
 		}
-		inName = letter || (inName && digit)
+		inName = letter || continuesName
 		inNumber = digit && !inName
 	}
 	return n
@@ -182,8 +187,10 @@ func numberError(digits []byte) string {
 }
 
 func endsLine(t hclsyntax.Token) bool {
-	return t.Type == hclsyntax.TokenNewline || (t.Type == hclsyntax.TokenComment &&
-		bytes.HasSuffix(t.Bytes, []byte("\n")))
+	if t.Type == hclsyntax.TokenComment {
+		return bytes.HasSuffix(t.Bytes, []byte("\n"))
+	}
+	return t.Type == hclsyntax.TokenNewline
 }
 
 func opens(t hclsyntax.TokenType) bool { return closer(t) != hclsyntax.TokenNil }

@@ -51,7 +51,8 @@ func convertTo(v cty.Value, kind cty.Type) (cty.Value, error) {
 	list, pairs := []cty.Value{}, map[string]cty.Value{}
 	for it := v.ElementIterator(); it.Next(); {
 		k, e := it.Element()
-		if e.IsNull() || (e.Type() != want && want != cty.String) {
+		convertible := e.Type() == want || want == cty.String
+		if e.IsNull() || !convertible {
 			return cty.NilVal, fmt.Errorf("but contains %s", typeName(e.Type()))
 		}
 		if want == cty.String {

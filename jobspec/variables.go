@@ -211,7 +211,10 @@ func (p *parser) literal(text string) (cty.Value, bool) {
 	inner.usage = p.usage
 	defer func() { p.usage = inner.usage }()
 	body := inner.parse()
-	if body == nil || len(body.Attributes) != 1 || len(body.Blocks) > 0 || body.Attributes[name] == nil {
+	if body == nil || body.Attributes[name] == nil {
+		return cty.NilVal, false
+	}
+	if len(body.Attributes) != 1 || len(body.Blocks) > 0 { // The text is more than an expression.
 		return cty.NilVal, false
 	}
 	return inner.value(body.Attributes[name].Expr, runtimeNames|keepMarks)
@@ -220,9 +223,10 @@ func (p *parser) literal(text string) (cty.Value, bool) {
 func numberFromText(text string) (cty.Value, error) {
 	count := 0
 	for i, c := range text {
+		leadingMinus := c == '-' && i == 0
 		if c >= '0' && c <= '9' {
 			count++
-		} else if c != '.' && (c != '-' || i > 0) {
+		} else if c != '.' && !leadingMinus {
 			return cty.NilVal, fmt.Errorf("got %.40q", text)
 		}
 	}
@@ -251,8 +255,10 @@ func ParseVariables(src []byte, fileName string) (map[string]string, error) {
 	}
 	for _, a := range attributes(body) {
 		v, ok := p.value(a.Expr, runtimeNames|wantString)
+		if !ok {
+			continue
+		}
 		switch {
-		case !ok:
 		case v.IsNull():
 			p.addf(a.Expr.Range(), "%s must not be null; remove it to use the default", a.Name)
 		case v.Type().IsPrimitiveType():

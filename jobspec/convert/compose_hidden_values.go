@@ -44,7 +44,10 @@ func (h *HiddenValues) Reveal(s string) string {
 
 func (h *HiddenValues) split(s string, marker func(index int) part) (out text) {
 	for n, piece := range strings.Split(s, markerEnd) {
-		if i, err := strconv.Atoi(piece); n%2 == 1 && err == nil && i >= 0 && i < len(h.list) {
+		i, err := strconv.Atoi(piece)
+		isMarker := n%2 == 1 && err == nil
+		inList := i >= 0 && i < len(h.list)
+		if isMarker && inList {
 			out = append(out, marker(i))
 		} else if piece != "" {
 			out = append(out, part{literal: piece})

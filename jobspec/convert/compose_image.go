@@ -45,21 +45,31 @@ func (s *service) writePlatform() {
 func (s *service) builder() *service {
 	tag, _ := api.SplitPin(s.spec.Image)
 	for _, o := range append([]*service{s}, s.services...) {
-		if built, _ := api.SplitPin(o.spec.Image); o.builds() && (o == s || (tag != "" && built == tag)) {
+		if !o.builds() {
+			continue
+		}
+		built, _ := api.SplitPin(o.spec.Image)
+		sameImage := tag != "" && built == tag
+		if o == s || sameImage {
 			return o
 		}
 	}
 	return nil
 }
 
-// builds is false for a published file that has both image and build, and was downloaded without the source.
+// builds reports whether the service builds its image. A service that has both image and build doesn't if its
+// Dockerfile is missing, as in a published Compose file that was downloaded without the source.
 func (s *service) builds() bool {
 	b := s.spec.Build
-	if b == nil || s.spec.Image == "" || s.spec.PullPolicy == types.PullPolicyBuild {
-		return b != nil
+	switch {
+	case b == nil:
+		return false
+	case s.spec.Image == "", s.spec.PullPolicy == types.PullPolicyBuild:
+		return true
+	case s.spec.PullPolicy == types.PullPolicyAlways:
+		return false
 	}
-	return s.spec.PullPolicy != types.PullPolicyAlways &&
-		(filepath.IsAbs(b.Dockerfile) || s.project.Exists(filepath.Join(b.Context, b.Dockerfile)))
+	return filepath.IsAbs(b.Dockerfile) || s.project.Exists(filepath.Join(b.Context, b.Dockerfile))
 }
 
 func (s *service) writeBuild(task *node) {

@@ -89,7 +89,9 @@ func (s *service) writeProjectMount(m serviceMount, all []serviceMount) {
 	exists := s.project.Exists(m.Source)
 	root := writtenRoot(m.Source, all)
 	protected := root != "" && !isWritten(m.Source, all) // The volume may have an outdated copy.
-	if !exists && (m.Bind == nil || !bool(m.Bind.CreateHostPath) || protected) && m.ReadOnly {
+	createsPath := m.Bind != nil && bool(m.Bind.CreateHostPath)
+	mayBeMissing := !m.ReadOnly || (createsPath && !protected)
+	if !exists && !mayBeMissing {
 		s.refuse(s.key+".volumes", "%s does not exist", s.relative(m.Source))
 	}
 	if m.Bind != nil && !slices.Contains([]string{"", "private", "rprivate"}, m.Bind.Propagation) {
@@ -113,41 +115,54 @@ func (s *service) writeProjectMount(m serviceMount, all []serviceMount) {
 func (s *service) refuseSplit(m serviceMount, all []serviceMount) {
 	for _, o := range all {
 		inPlace := o.Type == types.VolumeTypeBind && !o.inProject() && below(s.project.WorkingDir, o.Source) != ""
-		if !inPlace || (o.ReadOnly && m.ReadOnly) {
+		bothReadOnly := o.ReadOnly && m.ReadOnly
+		if !inPlace || bothReadOnly {
 			continue
 		}
 		inside := below(m.Source, o.Source)
 		covered := slices.ContainsFunc(all, func(c serviceMount) bool {
 			return c.user == s && c.Source == o.Source && c.Target == path.Join(m.Target, inside)
 		})
-		if below(o.Source, m.Source) != "" || (inside != "" && !covered) {
+		copiesInner := inside != "" && !covered
+		if below(o.Source, m.Source) != "" || copiesInner {
 			s.refuse(s.key+".volumes", "./%s would be a copy, but service %s uses %s in place: write an absolute path here too", s.relative(m.Source), o.user.spec.Name, o.Source)
 		}
 	}
 }
 
+// writesToProject reports whether m is a writable mount of a path in the project.
+func (m serviceMount) writesToProject() bool { return m.inProject() && !m.ReadOnly }
+
 // writtenRoot returns the outermost writable mount's source that contains a file, or "".
 func writtenRoot(file string, all []serviceMount) (root string) {
 	for _, m := range all {
-		if m.inProject() && !m.ReadOnly && below(m.Source, cmp.Or(root, file)) != "" {
+		if m.writesToProject() && below(m.Source, cmp.Or(root, file)) != "" {
 			root = m.Source
 		}
 	}
 	return root
 }
 
-// isWritten reports whether a service can write to a path or below it. One that mounts the path again, read-only and in
-// the same place, can't.
+// isWritten reports whether a service can write to a path or below it. A service can't if it mounts the path again,
+// read-only and in the same place.
 func isWritten(file string, all []serviceMount) bool {
 	return slices.ContainsFunc(all, func(w serviceMount) bool {
+		if !w.writesToProject() {
+			return false
+		}
+		if below(file, w.Source) != "" {
+			return true
+		}
 		way := below(w.Source, file)
 		protects := func(r serviceMount) bool {
+			if r.user != w.user || !r.ReadOnly {
+				return false
+			}
 			rest := below(r.Source, file)
 			samePlace := rest != "" && path.Join(r.Target, rest) == path.Join(w.Target, way)
-			return r.user == w.user && r.ReadOnly && samePlace && len(r.Target) > len(w.Target)
+			return samePlace && len(r.Target) > len(w.Target)
 		}
-		reaches := below(file, w.Source) != "" || (way != "" && !slices.ContainsFunc(all, protects))
-		return w.inProject() && !w.ReadOnly && reaches
+		return way != "" && !slices.ContainsFunc(all, protects)
 	})
 }
 

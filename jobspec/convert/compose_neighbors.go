@@ -38,7 +38,9 @@ func (c *compose) writeMeta() {
 func (j *ComposeJob) CheckCurrent(current *api.Job) error {
 	from := current.Meta[metaProject]
 	switch {
-	case from == j.project.Name && (current.Stopped || j.resembles(current)), from == "" && current.Stopped:
+	case from == "" && current.Stopped:
+		return nil
+	case from == j.project.Name && (current.Stopped || j.resembles(current)):
 		return nil
 	case from == j.project.Name: // One directory may have several files that are not meant to replace each other.
 		return api.Errorf(api.CodeConflict, "job %q has no service in common with this project. To keep it, set another name at the top of the Compose file. To replace it, first run 'cube task stop %[1]s'", current.Name)
@@ -73,8 +75,11 @@ func (j *ComposeJob) SameServices(job *api.Job) bool {
 	services, same := j.project.AllServices(), 0
 	for _, name := range sortedKeys(services) {
 		t := job.Task(TaskName(name))
+		if t == nil {
+			continue
+		}
 		built := slices.ContainsFunc(job.Builds(), func(b api.Build) bool { return b.Task == TaskName(name) })
-		if t != nil && (built || repository(services[name].Image) == repository(t.Image)) {
+		if built || repository(services[name].Image) == repository(t.Image) {
 			same++
 		}
 	}
@@ -103,7 +108,8 @@ func (j *ComposeJob) CheckNeighbor(other *api.Job) error {
 		joins := slices.ContainsFunc(other.Tasks, func(t *api.Task) bool {
 			return slices.ContainsFunc(t.Networks, func(o api.JobNetwork) bool { return o.External == n.Name })
 		})
-		if (joins && !bool(n.External)) || slices.Contains(strings.Fields(other.Meta[metaNetworks]), n.Name) {
+		externalOnlyThere := joins && !bool(n.External)
+		if externalOnlyThere || slices.Contains(strings.Fields(other.Meta[metaNetworks]), n.Name) {
 			return api.Errorf(api.CodeConflict, "%s: job %q also has the network %s. To share it, run 'docker network create %[3]s' on the node, and set external: true in both projects", p.locate("networks."+name), other.Name, short(n.Name))
 		}
 	}

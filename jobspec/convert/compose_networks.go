@@ -88,8 +88,11 @@ func (s *service) resolveContainerName() {
 
 func (s *service) writeNetworkMode() {
 	mode := s.spec.NetworkMode
-	switch other, shared := strings.CutPrefix(mode, types.ServicePrefix); {
-	case mode == "":
+	if mode == "" {
+		return
+	}
+	other, shared := strings.CutPrefix(mode, types.ServicePrefix)
+	switch {
 	case mode == "host", mode == "none":
 		s.set(s.config(), "network_mode", quote(mode), "network_mode")
 	case mode == "bridge", mode == "default":

@@ -67,7 +67,9 @@ func (s *service) writeOptions() {
 // hostname stays the same across restarts, because programs such as RabbitMQ file their data under it.
 func (s *service) hostname() string {
 	mode := s.spec.NetworkMode
-	if s.spec.Hostname != "" || s.spec.Uts == "host" || mode == "host" || strings.HasPrefix(mode, types.ServicePrefix) {
+	sharesNetwork := mode == "host" || strings.HasPrefix(mode, types.ServicePrefix)
+	sharesHostname := s.spec.Uts == "host" || sharesNetwork
+	if s.spec.Hostname != "" || sharesHostname {
 		return quote(s.spec.Hostname)
 	}
 	return fmt.Sprintf(`"%.56s-${CUBE_ALLOC_INDEX}"`, s.task.label)

@@ -55,8 +55,10 @@ func (s *service) writeGPUs(resources *node, requests []types.DeviceRequest, fro
 	for _, r := range requests {
 		b := resources.block("device", "gpu", 0).named(s.key + "." + from)
 		b.attr("count", fmt.Sprint(r.Count), 0)
+		asksForGPU := from == "gpus" || slices.Contains(r.Capabilities, "gpu")
+		impliesNVIDIA := r.Driver == "" && asksForGPU
 		switch {
-		case r.Driver != "nvidia" && (r.Driver != "" || (from != "gpus" && !slices.Contains(r.Capabilities, "gpu"))):
+		case r.Driver != "nvidia" && !impliesNVIDIA:
 			s.refuse(b.what, "only NVIDIA's GPUs can be reserved: list other device files under devices")
 		case r.Count < 1:
 			s.refuse(b.what, "Cube assigns GPUs to tasks, so it needs their number: set count: 1")

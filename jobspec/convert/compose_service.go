@@ -117,7 +117,8 @@ func (s *service) writeRestart() {
 
 func (s *service) writeCheck() {
 	h := cmp.Or(s.spec.HealthCheck, &types.HealthCheckConfig{})
-	if h.Disable || (len(h.Test) > 0 && h.Test[0] == "NONE") {
+	testIsNone := len(h.Test) > 0 && h.Test[0] == "NONE"
+	if h.Disable || testIsNone {
 		return
 	}
 	check := s.add("check", "health", "healthcheck")

@@ -57,19 +57,25 @@ func instructions(text string) (out []string) {
 	var until string
 	for line := range strings.Lines(strings.TrimPrefix(text, "\uFEFF")) {
 		line = strings.TrimSpace(line)
-		switch {
-		case line == until:
+		if line == until { // Outside of a here-document, this skips empty lines.
 			until = ""
-		case until != "" || line[0] == '#' || len(out) == limit:
-		case strings.HasSuffix(line, `\`):
+			continue
+		}
+		if until != "" || line[0] == '#' {
+			continue
+		}
+		if len(out) == limit {
+			break
+		}
+		if strings.HasSuffix(line, `\`) {
 			pending.WriteString(line[:len(line)-1] + " ")
-		default:
-			line = strings.TrimSpace(pending.String() + line)
-			pending.Reset()
-			out = append(out, line)
-			if m := heredoc.FindStringSubmatch(line); m != nil {
-				until = m[1]
-			}
+			continue
+		}
+		line = strings.TrimSpace(pending.String() + line)
+		pending.Reset()
+		out = append(out, line)
+		if m := heredoc.FindStringSubmatch(line); m != nil {
+			until = m[1]
 		}
 	}
 	return out

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode"
 )
 
 // Finding describes a setting that was not converted or that behaves differently in Cube.
@@ -85,8 +86,9 @@ func (c *conversion) firstDropped(fallback string) string {
 
 // printable replaces control characters with spaces so that s is safe to print to a terminal.
 func printable(s string) string {
+	const rightToLeftOverride = 0x202e
 	return strings.Map(func(r rune) rune {
-		if r < 0x20 || (r >= 0x7f && r < 0xa0) || r == 0x202e || r == 0xfffd || r == 0x2028 || r == 0x2029 {
+		if isControlOrSeparator(r) || r == rightToLeftOverride || r == unicode.ReplacementChar {
 			return ' '
 		}
 		return r

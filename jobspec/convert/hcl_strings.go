@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 )
@@ -49,9 +50,13 @@ func (t text) String() string {
 // quote returns s as an HCL string literal.
 func quote(s string) string { return `"` + escape(s) + `"` }
 
+// isControlOrSeparator reports whether r is a control character, or Unicode's line or paragraph separator.
+func isControlOrSeparator(r rune) bool { return unicode.IsControl(r) || r == 0x2028 || r == 0x2029 }
+
 func escape(s string) string {
 	var b strings.Builder
 	for i, r := range s {
+		templateSign := r == '$' || r == '%'
 		switch {
 		case r == '"' || r == '\\':
 			b.WriteByte('\\')
@@ -62,13 +67,13 @@ func escape(s string) string {
 			b.WriteString(`\r`)
 		case r == '\t':
 			b.WriteString(`\t`)
-		case (r == '$' || r == '%') && strings.HasPrefix(s[i+1:], "{"):
+		case templateSign && strings.HasPrefix(s[i+1:], "{"):
 			b.WriteRune(r)
 			b.WriteRune(r)
-		case (r == '$' || r == '%') && strings.HasPrefix(s[i+1:], string(r)):
+		case templateSign && strings.HasPrefix(s[i+1:], string(r)):
 			// Use a Unicode escape so that HCL doesn't mistake "$$" or "%%" for the start of its own escape sequence.
 			fmt.Fprintf(&b, `\u%04x`, r)
-		case r < 0x20 || (r >= 0x7f && r < 0xa0) || r == 0x2028 || r == 0x2029:
+		case isControlOrSeparator(r):
 			fmt.Fprintf(&b, `\u%04x`, r)
 		default:
 			b.WriteRune(r)

@@ -58,7 +58,11 @@ func nodeToRemove(path []*node) *node {
 			"restart_after"},
 	}
 	for i, n := range path[:len(path)-1] {
-		if keys, ok := optional[n.key]; ok && n.isBlock && !slices.Contains(keys, path[i+1].key) {
+		keys, ok := optional[n.key]
+		if !ok {
+			continue
+		}
+		if n.isBlock && !slices.Contains(keys, path[i+1].key) {
 			return n
 		}
 	}
@@ -68,8 +72,11 @@ func nodeToRemove(path []*node) *node {
 // toggleQuotes adds or removes the quotes around a number or boolean, because Nomad converts types
 // implicitly and task files don't. It returns false if the value has any other type or has already been toggled.
 func (n *node) toggleQuotes(rejected string) bool {
+	if n.isBlock || n.original != "" {
+		return false
+	}
 	inner := strings.Trim(n.value, `"`)
-	if n.isBlock || n.original != "" || !regexp.MustCompile(`^(-?\d+(\.\d+)?|true|false)$`).MatchString(inner) {
+	if !regexp.MustCompile(`^(-?\d+(\.\d+)?|true|false)$`).MatchString(inner) {
 		return false
 	}
 	n.original = n.value

@@ -57,9 +57,12 @@ func Nomad(src []byte, o Options) (*Result, error) {
 	}
 	n.readJob(job)
 	result, err := n.finish(n.values)
-	if err == nil && n.hasChildJobs && n.job.find("periodic") == nil && n.job.find("parameterized") == nil {
+	if err != nil || !n.hasChildJobs {
+		return result, err
+	}
+	if n.job.find("periodic") == nil && n.job.find("parameterized") == nil {
 		result.Findings = mergeFindings(append(result.Findings, Finding{File: n.FileName, Line: line(job), What: "job",
 			Why: "the schedule was not converted, so the job runs as soon as it is submitted"}))
 	}
-	return result, err
+	return result, nil
 }

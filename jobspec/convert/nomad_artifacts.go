@@ -31,8 +31,10 @@ func (t *nomadTask) readArtifact(r *reader) {
 	r.skip("chown")
 	file := path.Base(source)
 	stem := regexp.MustCompile(`\.(zip|tar|tgz|tzst|tar\.gz|tar\.zst)$`).ReplaceAllString(file, "")
-	extract := options["archive"] != "false" && (stem != file || options["archive"] != "")
-	packed := options["archive"] != "false" && !extract && regexp.MustCompile(`\.t?(gz|bz2|xz|zst)$`).MatchString(file)
+	mayExtract := options["archive"] != "false"
+	isArchive := stem != file || options["archive"] != ""
+	extract := mayExtract && isArchive
+	packed := mayExtract && !isArchive && regexp.MustCompile(`\.t?(gz|bz2|xz|zst)$`).MatchString(file)
 	repository := strings.HasPrefix(source, "git") || strings.HasPrefix(source, "hg::")
 	from := strings.TrimPrefix(path.Clean(cmp.Or(r.expressionText("destination"), "local")), "/")
 	if mode, _ := r.constant("mode"); mode == "file" {
@@ -44,9 +46,9 @@ func (t *nomadTask) readArtifact(r *reader) {
 	t.moved = append(t.moved, movedPath{from, out.label})
 	sum, verified := strings.CutPrefix(options["checksum"], "sha256:")
 	out.attr("source", quote("./"+fileName(file)), r.line)
+	overHTTP := strings.HasPrefix(source, "http://") || strings.HasPrefix(source, "https://")
 	switch {
-	case (!strings.HasPrefix(source, "http://") && !strings.HasPrefix(source, "https://")) ||
-		len(r.pairs("headers")) > 0:
+	case !overHTTP || len(r.pairs("headers")) > 0:
 		t.annotate(out, r.line, r.path, "nodes only download from HTTP URLs that need no login",
 			"put a copy next to the task file")
 	case packed:
@@ -98,16 +100,18 @@ func (t *nomadTask) moveArtifactPaths() {
 	// A file's own path goes before the directory that an archive was unpacked into.
 	slices.SortStableFunc(t.moved, func(a, b movedPath) int { return len(b.from) - len(a.from) })
 	for i, m := range t.moved {
-		if m.from == "local" || (i > 0 && m.from == t.moved[i-1].from) { // Other files may have been there too.
+		sameAsPrevious := i > 0 && m.from == t.moved[i-1].from
+		if m.from == "local" || sameAsPrevious { // Other files may have been there too.
 			t.warn(t.line, t.path+".artifact", "each archive now has its own read-only directory",
 				"check the paths that the task uses")
 		}
 	}
 	// Nomad also looks for a bare command among the artifacts.
 	command := t.out.text("command")
+	bare := command != "" && !strings.Contains(command, "/")
 	if slices.ContainsFunc(t.moved, func(m movedPath) bool { return m.from == "local/"+command || m.name == command }) {
 		t.out.find("command").value = `"local/` + command + `"`
-	} else if command != "" && !strings.Contains(command, "/") && t.driver != "docker" {
+	} else if bare && t.driver != "docker" {
 		t.warn(t.line, t.path+".config.command", "Cube looks for the command on the node, not in the artifacts",
 			"if it is in an artifact, use its path in "+api.ArtifactsDirectory)
 	}

@@ -19,13 +19,27 @@ func (t *nomadTask) readServices() {
 	t.group.services = slices.DeleteFunc(t.group.services, func(b *hclsyntax.Block) bool {
 		task, _ := plainAttribute(b, "task")
 		port, _ := plainAttribute(b, "port")
-		number := port != "" && strings.Trim(port, "0123456789") == "" && task == ""
-		if t.group.singleTask || task == t.out.label || number || (t.port(port) != nil && port != "") {
+		if t.ownsGroupService(task, port) {
 			t.readService(b, taken)
 			return true
 		}
 		return false
 	})
+}
+
+// ownsGroupService reports whether a group's service with the given task and port attributes belongs to this task.
+func (t *nomadTask) ownsGroupService(task, port string) bool {
+	if t.group.singleTask || task == t.out.label {
+		return true
+	}
+	if port == "" {
+		return false
+	}
+	isNumber := strings.Trim(port, "0123456789") == ""
+	if isNumber && task == "" {
+		return true
+	}
+	return t.port(port) != nil
 }
 
 // reportRoutingTags reports the tags with which a service asks a proxy for traffic.

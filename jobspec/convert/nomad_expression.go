@@ -172,6 +172,7 @@ func plainText(x hclsyntax.Expression) (string, bool) {
 	case *hclsyntax.LiteralValueExpr:
 		switch {
 		case x.Val.IsNull():
+			return "", false
 		case x.Val.Type() == cty.Bool:
 			return strconv.FormatBool(x.Val.True()), true
 		case x.Val.Type() == cty.Number:

@@ -18,7 +18,10 @@ type inherited struct {
 
 // override replaces the inherited block of the same type with n. Empty blocks are ignored.
 func (in *inherited) override(n *node) {
-	if n == nil || (n.isBlock && len(n.children) == 0) {
+	if n == nil {
+		return
+	}
+	if n.isBlock && len(n.children) == 0 {
 		return
 	}
 	in.blocks = append(slices.DeleteFunc(slices.Clone(in.blocks), func(o *node) bool { return o.key == n.key }), n)
@@ -90,11 +93,13 @@ func (r *reader) finishPolicy(out *node) {
 		replace, _ := r.constant("replace")
 		r.disableReplace(out, replace == "false", "replace")
 		keep, _ := r.constant("reconcile")
-		switch {
-		case out.find("lost_after") == nil || replace == "false" || r.everyNode: // nothing to reconcile
-		case slices.Contains(api.ReconcileModes(), keep):
+		mayBeReplaced := replace != "false" && !r.everyNode
+		if out.find("lost_after") == nil || !mayBeReplaced {
+			return // There is nothing to reconcile.
+		}
+		if slices.Contains(api.ReconcileModes(), keep) {
 			out.attr("reconcile", quote(keep), r.line)
-		default:
+		} else {
 			r.warn(r.line, r.path, "after a reconnect, Cube keeps the original instance if it is healthy",
 				`to change this, set reconcile = "keep_replacement" or "longest_running"`)
 		}
@@ -104,12 +109,13 @@ func (r *reader) finishPolicy(out *node) {
 // disableReplace adds "replace = false" to the block if noReplace is true, so that disconnected instances are not
 // replaced until they are marked lost. The setting requires lost_after and is dropped if lost_after is not set.
 func (r *reader) disableReplace(out *node, noReplace bool, key string) {
-	switch {
-	case !noReplace || r.everyNode:
-	case out.find("lost_after") == nil:
+	if !noReplace || r.everyNode {
+		return
+	}
+	if out.find("lost_after") == nil {
 		r.drop(r.line, r.path+"."+key, "Cube replaces instances as soon as their node goes down",
 			"set lost_after to delay the replacement")
-	default:
-		out.attr("replace", "false", r.line)
+		return
 	}
+	out.attr("replace", "false", r.line)
 }

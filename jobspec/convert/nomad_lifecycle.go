@@ -57,14 +57,13 @@ func partsOf(tasks []*hclsyntax.Block) (mains, parts []*hclsyntax.Block) {
 func mainTask(tasks []*hclsyntax.Block) *hclsyntax.Block {
 	var main *hclsyntax.Block
 	for _, b := range tasks {
-		hook, _ := lifecycle(b)
-		switch {
-		case hook != "":
-		case main != nil:
-			return nil
-		default:
-			main = b
+		if hook, _ := lifecycle(b); hook != "" {
+			continue
 		}
+		if main != nil {
+			return nil
+		}
+		main = b
 	}
 	return main
 }

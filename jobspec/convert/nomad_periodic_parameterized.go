@@ -40,7 +40,9 @@ func (n *nomad) readPeriodic(r *reader) {
 // neither.
 func fiveFields(line string) string {
 	fields := strings.Fields(line)
-	if n := len(fields); (n == 6 || n == 7) && fields[n-1] == "*" {
+	n := len(fields)
+	mayHaveYear := n == 6 || n == 7
+	if mayHaveYear && fields[n-1] == "*" {
 		fields = fields[:n-1]
 	}
 	if len(fields) == 6 && fields[0] == "0" {

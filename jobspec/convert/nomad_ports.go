@@ -79,7 +79,9 @@ func listeners(ports []nomadPort, tasks []*hclsyntax.Block) map[string]*hclsynta
 func (t *nomadTask) writePorts() {
 	for i, p := range t.group.ports {
 		listens := t.group.listeners[p.label]
-		if t.group.singleTask || slices.Contains(t.ports, p.label) || (listens != nil && listens.Body == t.body) {
+		isListener := listens != nil && listens.Body == t.body
+		usesPort := slices.Contains(t.ports, p.label) || isListener
+		if t.group.singleTask || usesPort {
 			t.group.ports[i].used = true
 			t.out.children = append(t.out.children, p.node.clone())
 		}

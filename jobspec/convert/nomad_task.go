@@ -80,12 +80,14 @@ func (t *nomadTask) groupSettings() {
 		return
 	}
 	for _, s := range t.group.settings.children {
-		switch {
-		case t.out.find(s.key) != nil || s.key == "disk":
-		case s.key == "count" && (t.everyNode || s.value == "1"):
-		default:
-			t.out.children = append(t.out.children, s.clone())
+		if t.out.find(s.key) != nil || s.key == "disk" {
+			continue
 		}
+		needsNoCount := t.everyNode || s.value == "1"
+		if s.key == "count" && needsNoCount {
+			continue
+		}
+		t.out.children = append(t.out.children, s.clone())
 	}
 }
 

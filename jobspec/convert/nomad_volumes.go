@@ -40,6 +40,11 @@ func (c *conversion) addVolume(task *node, line int, what, source, destination s
 	return v
 }
 
+// isSingleWriterVolume reports whether n is a writable volume with the default access mode.
+func isSingleWriterVolume(n *node) bool {
+	return n.key == "volume" && n.find("access") == nil && n.find("read_only") == nil
+}
+
 // warnAboutSplitVolumes finds the services that Cube would refuse, because each instance gets its own volume. Only the
 // user knows whether that is intended.
 func (c *conversion) warnAboutSplitVolumes(n *node) {
@@ -51,7 +56,7 @@ func (c *conversion) warnAboutSplitVolumes(n *node) {
 		switch {
 		case child.key == "job" || child.key == "task":
 			c.warnAboutSplitVolumes(child)
-		case several && child.key == "volume" && child.find("access") == nil && child.find("read_only") == nil:
+		case several && isSingleWriterVolume(child):
 			c.annotate(child, child.origin, child.what,
 				"Cube refuses a count above 1, because each instance would get its own volume "+child.label,
 				`set replicated = true if the program copies its data, or access = "multi-writer" to share the files`)

@@ -46,14 +46,20 @@ func (c *conversion) allowHost(task *node, host, dir string, fileEnv map[string]
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		old, quoted := strings.CutPrefix(values[name], `"`)
 		separator := ","
-		if regexp.MustCompile(`split\((" "|' ')?\)`).MatchString(setting) ||
-			(quoted && strings.Contains(old, " ") && !strings.Contains(old, ",")) {
+		splitsAtSpaces := regexp.MustCompile(`split\((" "|' ')?\)`).MatchString(setting)
+		spaceSeparated := quoted && strings.Contains(old, " ") && !strings.Contains(old, ",")
+		if splitsAtSpaces || spaceSeparated {
 			separator = " "
 		}
 		if !quoted {
 			old = "${" + old + `}"`
 		}
-		if env.isBlock && old != `*"` && old[0] != '[' && hclsyntax.ValidIdentifier(name) {
+		if !env.isBlock || !hclsyntax.ValidIdentifier(name) {
+			continue
+		}
+		allowsAll := old == `*"`
+		inBrackets := old[0] == '['
+		if !allowsAll && !inBrackets {
 			task.pairs("env", []pair{{name, `"` + host + separator + old, task.origin}}, task.origin)
 		}
 	}

@@ -34,11 +34,10 @@ func ParseEnvFile(text string, env map[string]string, lookup Lookup) (size int, 
 		name, valueStart, err := readName(line)
 		set := true
 		switch {
-		case err != nil:
-		case valueStart == 0: // A name by itself passes a variable on.
+		case err == nil && valueStart == 0: // A name by itself passes a variable on.
 			value, set = lookup(name)
 			rest = next
-		default:
+		case err == nil:
 			value, rest, err = readValue(rest[valueStart:], both)
 		}
 		size += len(value)
@@ -75,12 +74,18 @@ func readName(line string) (name string, valueStart int, err error) {
 // readValue reads the value at the start of s. A quoted value can span several lines.
 func readValue(s string, lookup Lookup) (value, rest string, err error) {
 	s = strings.TrimLeft(s, " \t\r")
-	if s == "" || (s[0] != '"' && s[0] != '\'') {
+	if strings.HasPrefix(s, "'") { // Nothing is substituted in single quotes.
+		return unquote(s)
+	}
+	if strings.HasPrefix(s, `"`) {
+		value, rest, err = unquote(s)
+		if err != nil {
+			return value, rest, err
+		}
+	} else {
 		value, rest, _ = strings.Cut(s, "\n")
 		value, _, _ = strings.Cut(value, " #")
 		value = strings.TrimRightFunc(value, unicode.IsSpace)
-	} else if value, rest, err = unquote(s); err != nil || s[0] == '\'' {
-		return value, rest, err
 	}
 	value, err = Substitute(value, lookup)
 	if errors.Is(err, errUnset) || errors.Is(err, errReference) {
@@ -94,11 +99,13 @@ func unquote(s string) (value, rest string, err error) {
 	quote := s[0]
 	var out strings.Builder
 	for s = s[1:]; s != ""; {
-		text, n := s[:1], 1
+		var text string
+		var n int
 		switch {
 		case s[0] == quote:
 			return out.String(), s[1:], nil
 		case s[0] != '\\' || len(s) == 1:
+			text, n = s[:1], 1
 		case s[1] == quote:
 			text, n = s[1:2], 2
 		case quote == '"':

@@ -63,7 +63,8 @@ func Scan(s string) (parts []Part, ok bool) {
 func LeadingName(s string) string {
 	for i, r := range s {
 		letter := r == '_' || (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z')
-		if !letter && (i == 0 || r < '0' || r > '9') {
+		laterDigit := i > 0 && r >= '0' && r <= '9'
+		if !letter && !laterDigit {
 			return s[:i]
 		}
 	}
