@@ -66,8 +66,8 @@ func (p *problems) addHCL(diags hcl.Diagnostics) {
 	}
 }
 
-// at converts a byte offset to a source position.
-func (p *problems) at(offset int) hcl.Range {
+// rangeAtOffset converts a byte offset to a source position.
+func (p *problems) rangeAtOffset(offset int) hcl.Range {
 	before := p.src[:offset]
 	start := bytes.LastIndexByte(before, '\n') + 1
 	pos := hcl.Pos{Line: bytes.Count(before, []byte("\n")) + 1, Column: utf8.RuneCount(before[start:]) + 1,
@@ -114,7 +114,7 @@ func (p *problems) detail(rng hcl.Range, text string) api.ErrorDetail {
 	start := min(rng.Start.Byte, len(p.src))
 	end := min(max(start, rng.End.Byte), len(p.src))
 	marked, _, _ := bytes.Cut(p.src[start:end], []byte("\n"))
-	at := p.at(start).Start
+	at := p.rangeAtOffset(start).Start
 	return api.ErrorDetail{File: p.file, Line: at.Line, Column: at.Column,
 		Length: utf8.RuneCount(bytes.TrimSuffix(marked, []byte("\r"))), Message: sanitize(brief.Text(text, maxText))}
 }

@@ -51,7 +51,7 @@ func (p *parser) checkLimits() bool {
 		if p.src[i] != 0 {
 			what = "invalid UTF-8"
 		}
-		p.addf(p.at(i), "the file contains %s", what)
+		p.addf(p.rangeAtOffset(i), "the file contains %s", what)
 		return false
 	}
 	if n := estimateTokens(p.src); n > maxTokens {

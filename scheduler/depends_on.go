@@ -48,9 +48,9 @@ func (c *reconciler) explainWait(t *api.Task, slots []slot, e *api.Explanation, 
 	return e
 }
 
-// unmet returns the task's first unmet dependency. Dependencies that have timed out or can never be met take
+// unmetDependency returns the task's first unmet dependency. Dependencies that have timed out or can never be met take
 // precedence. The task's release step comes after its dependencies.
-func (c *reconciler) unmet(t *api.Task) wait {
+func (c *reconciler) unmetDependency(t *api.Task) wait {
 	var due time.Time
 	var first *api.Dependency
 	ready := 0 // instances that meet first
@@ -143,7 +143,7 @@ func (c *reconciler) neverReady(t *api.Task) (why api.Reason) {
 		c.unsatisfiable = map[string]api.Reason{}
 	}
 	c.unsatisfiable[t.Name] = "" // Store a provisional result first, to prevent infinite recursion.
-	failed := c.unmet(t).failed
+	failed := c.unmetDependency(t).failed
 	r := &request{task: t, waits: failed, waitFailed: failed}
 	for n, rows := range c.bySlot(t) {
 		s := c.slot(r, uint32(n), rows)

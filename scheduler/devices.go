@@ -83,7 +83,7 @@ func newDevices(nodes []*api.Node, held iter.Seq2[int, []int16]) *devices {
 
 // setUsed records the device shares in use on the node and reports whether they changed.
 func (d *devices) setUsed(node int, shares []int16) (changed bool) {
-	left := d.of(node)
+	left := d.leftOnNode(node)
 	for i, share := range shares {
 		if l := api.WholeDevice - share; l != left[i] {
 			left[i], changed = l, true
@@ -119,8 +119,8 @@ func (d *devices) kindOf(group *api.DeviceGroup, byHash map[uint64][]int32) int3
 	return k
 }
 
-// of returns the free capacity of each device on the node, in thousandths.
-func (d *devices) of(node int) []int16 {
+// leftOnNode returns the free capacity of each device on the node, in thousandths.
+func (d *devices) leftOnNode(node int) []int16 {
 	return d.left[d.first[d.groups[node]]:d.first[d.groups[node+1]]]
 }
 
@@ -181,7 +181,7 @@ func (d *devices) take(node int, groups []api.DeviceGroup, claims []api.DeviceCl
 // hash returns a hash of a node's free resources. Nodes with equal free resources have the same hash.
 func (d *devices) hash(node int, free api.Resources) uint64 {
 	h := uint64(free.CPU)*0x9e3779b97f4a7c15 ^ uint64(free.Memory)
-	for _, l := range d.of(node) {
+	for _, l := range d.leftOnNode(node) {
 		// The factor is 2^64 divided by the golden ratio. It makes the high bits depend on all input bits.
 		h = (h ^ uint64(l)) * 0x9e3779b97f4a7c15
 	}

@@ -22,7 +22,7 @@ func Diagnose(s State, job *api.Job, task string, o Options) api.TaskDiagnosis {
 	r = r.forSlot(slot)
 	advice := r.dataAdvice(slot)
 	if l := r.awaitedLock(); l != nil {
-		r, advice = r.behind(l)
+		r, advice = r.waitingForLock(l)
 	}
 	r.count(c.rows, nil)
 	d := api.TaskDiagnosis{Task: task, Wanted: t.Count, Algorithm: c.algorithmName(), Filters: r.filterNames()}
@@ -82,7 +82,7 @@ func demote(nodes []api.NodeDiagnosis, sole int) {
 // slotToDiagnose returns the first slot that is vacant or whose node is down or draining, falling back to slot 0. The
 // request is r, or that of the previous version if the slot is vacant and would get that.
 func (c *reconciler) slotToDiagnose(r *request) (*request, uint32) {
-	r.before = c.previous(r)
+	r.before = c.previousRequest(r)
 	for n, rows := range c.bySlot(r.task) {
 		in := c.occupants(rows)
 		if in.holder == nil {

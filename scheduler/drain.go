@@ -24,9 +24,10 @@ func (c *reconciler) evicting(row *model.AllocationRow) *api.Node {
 	return n
 }
 
-// leaving returns the instance in a slot that the drain must migrate, or nil. Outdated instances are normally left to
-// the rolling update. The drain only migrates them if the deployment is on hold and a previous version is available.
-func (c *reconciler) leaving(r *request, s *slot) *model.AllocationRow {
+// instanceToDrain returns the instance in a slot that the drain must migrate, or nil. Outdated instances are
+// normally left to the rolling update. The drain only migrates them if the deployment is on hold and a previous version
+// is available.
+func (c *reconciler) instanceToDrain(r *request, s *slot) *model.AllocationRow {
 	outdated := s.state == slotOutdated
 	occupied := s.upToDate() || outdated
 	if !occupied || !s.lastIsLive() {
@@ -52,7 +53,7 @@ func (c *reconciler) drain(r *request, slots []slot) {
 	if c.full || c.job.Type.EveryNode() || draining.empty() {
 		return
 	}
-	if !slices.ContainsFunc(slots, func(s slot) bool { return c.leaving(r, &s) != nil }) {
+	if !slices.ContainsFunc(slots, func(s slot) bool { return c.instanceToDrain(r, &s) != nil }) {
 		c.reportHeldUpdate(r, slots)
 		return
 	}
@@ -101,7 +102,7 @@ func (c *reconciler) drainingNodeName(s *slot) string {
 
 // moveOut starts migrating an instance off its node. On failure, it records the reason and returns false.
 func (c *reconciler) moveOut(r *request, s *slot, nodes *placer) bool {
-	row, as := c.leaving(r, s), r
+	row, as := c.instanceToDrain(r, s), r
 	if s.state == slotOutdated && row == s.last {
 		as = r.before
 	}
@@ -242,7 +243,7 @@ func (c *reconciler) drainProgress(r *request, slots []slot) (p drainProgress) {
 			p.pending = append(p.pending, i)
 		case s.upToDate(), s.state == slotOutdated:
 			list := c.listOfStaying(r.task, s, &p)
-			if row := c.leaving(r, s); row != nil {
+			if row := c.instanceToDrain(r, s); row != nil {
 				list = p.listOfLeaving(s, row, r.migrate().Order)
 			}
 			if list != nil {
@@ -259,7 +260,7 @@ func (c *reconciler) leftToUpdate(r *request, s *slot) bool {
 	if s.state != slotOutdated || r.before != nil {
 		return false
 	}
-	return s.last.Health != api.HealthHealthy && c.leaving(r, s) == nil
+	return s.last.Health != api.HealthHealthy && c.instanceToDrain(r, s) == nil
 }
 
 // listOfStaying classifies a slot that is not being drained. It returns the list in p that the slot belongs in, or nil
@@ -326,7 +327,7 @@ func (c *reconciler) healthyBy(t *api.Task, row *model.AllocationRow) int64 {
 func (c *reconciler) abandonLate(r *request, slots []slot) {
 	for i := range slots {
 		s := &slots[i]
-		row := c.leaving(r, s)
+		row := c.instanceToDrain(r, s)
 		successorStarts := s.next == slotStarting && s.beside != nil
 		if row == nil || !successorStarts {
 			continue

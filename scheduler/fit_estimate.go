@@ -63,7 +63,7 @@ func newFitEstimate(v *view, typ int32) *fitEstimate {
 	total := make([]int64, kinds)
 	for node := range v.nodes {
 		if p.has(node) {
-			p.estimate(node, v.free[node].CPU, v.free[node].Memory, v.devices.of(node))
+			p.estimate(node, v.free[node].CPU, v.free[node].Memory, v.devices.leftOnNode(node))
 			for i, u := range p.usable {
 				total[i] += u
 			}
@@ -297,9 +297,9 @@ func (r *request) loss(o *nodeFits, node int) float64 {
 	v, d, ask := r.view, r.view.devices, r.task.Reserved()
 	cpu, memory := v.free[node].CPU, v.free[node].Memory
 	if math.IsNaN(o.value[node]) {
-		o.value[node] = o.valueOf(node, cpu, memory, d.of(node))
+		o.value[node] = o.valueOf(node, cpu, memory, d.leftOnNode(node))
 	}
-	o.left = append(o.left[:0], d.of(node)...)
+	o.left = append(o.left[:0], d.leftOnNode(node)...)
 	for i := range r.devices {
 		a := &r.devices[i]
 		g := a.best(d, node)

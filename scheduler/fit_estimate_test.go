@@ -170,7 +170,7 @@ func TestLossIsExact(t *testing.T) {
 			}
 			worth := func() float64 {
 				return o.valueOf(node, v.free[node].CPU, v.free[node].Memory,
-					v.devices.of(node))
+					v.devices.leftOnNode(node))
 			}
 			expected, before := r.loss(o, node), worth()
 			r.assign(node, grant{devices: r.claim(node)})

@@ -16,8 +16,8 @@ func (r *request) hostBindings(slot uint32) []api.HostBinding {
 	return r.view.state.HostBindings(r.job, r.task, slot)
 }
 
-// stayWith limits a request that narrow has returned to the node of a binding.
-func (r *request) stayWith(b api.HostBinding) {
+// requireHostBinding limits a request from narrowToBindings to the node of a binding.
+func (r *request) requireHostBinding(b api.HostBinding) {
 	only := newBitmap(len(r.view.nodes))
 	if r.view.node(b.NodeID) != nil {
 		only.add(r.view.ordinal(b.NodeID))

@@ -70,7 +70,7 @@ func (c *reconciler) makeRoom(r *request, slots []slot, e *api.Explanation) {
 		return
 	}
 	if l := as.awaitedLock(); l != nil {
-		waiting, advice := as.behind(l)
+		waiting, advice := as.waitingForLock(l)
 		waiting.explain(e)
 		e.Note = reason.Join(e.Note, advice)
 		return
@@ -111,7 +111,7 @@ func (p *placer) next(r *request, slot uint32, avoid []int32) (node int, given g
 	if sole := r.soleNode(); sole >= 0 {
 		avoid = append(slices.Clip(avoid), sole)
 	}
-	r = r.forSlot(slot).apart()
+	r = r.forSlot(slot).awayFromSiblings()
 	if p.ranking == nil || p.ranking.request != r {
 		p.ranking = p.c.rank(r)
 	}

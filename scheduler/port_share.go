@@ -22,7 +22,7 @@ type portHolder struct {
 	namespace api.Root
 }
 
-func (p *portShares) on(s State, node int) nodePorts {
+func (p *portShares) portsOnNode(s State, node int) nodePorts {
 	n, ok := p.nodes[node]
 	if !ok {
 		n.held = s.NumPortsHeld(node)
@@ -64,7 +64,7 @@ func (r *request) portShare(node int) int {
 		return 0
 	}
 	v := r.view
-	n := v.ports.on(v.state, node)
+	n := v.ports.portsOnNode(v.state, node)
 	if n.held+n.planned <= plentyOfPorts && r.dynamic <= maxCountedPorts {
 		return dynamicPorts
 	}
@@ -93,7 +93,7 @@ func (r *request) chargePorts(node int) {
 		return
 	}
 	p := &r.view.ports
-	n := p.on(r.view.state, node)
+	n := p.portsOnNode(r.view.state, node)
 	n.planned += r.dynamic
 	p.nodes[node] = n
 	holder := portHolder{node, r.job.RootNamespace()}

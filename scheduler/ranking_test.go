@@ -114,7 +114,7 @@ func checkDevices(t *rapid.T, v *view) {
 	fresh := newDevices(v.nodes, func(yield func(int, []int16) bool) {
 		for i := range v.nodes {
 			var held []int16
-			for _, left := range v.devices.of(i) {
+			for _, left := range v.devices.leftOnNode(i) {
 				held = append(held, api.WholeDevice-left)
 			}
 			if !yield(i, held) {

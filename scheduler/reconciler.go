@@ -88,8 +88,8 @@ func (c *reconciler) task(t *api.Task) {
 	if c.full {
 		return
 	}
-	waits := c.unmet(t)
-	r.waits, r.before = waits.reason != "", c.previous(r)
+	waits := c.unmetDependency(t)
+	r.waits, r.before = waits.reason != "", c.previousRequest(r)
 	r.waitFailed = waits.failed
 	slots := c.slots(r)
 	keepEmpty(slots, borrowers)

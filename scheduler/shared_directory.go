@@ -37,8 +37,8 @@ func (r *request) takeLocks(n *api.Node) {
 	}
 }
 
-// behind returns a copy of r that explains the wait for a lock, and what the user can do about it.
-func (r *request) behind(l *api.WriteLock) (_ *request, advice api.Reason) {
+// waitingForLock returns a copy of r that explains the wait for a lock, and what the user can do about it.
+func (r *request) waitingForLock(l *api.WriteLock) (_ *request, advice api.Reason) {
 	q := *r
 	q.feasible = newBitmap(len(r.view.nodes))
 	q.fixed = append([]filter{{

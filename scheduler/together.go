@@ -151,13 +151,13 @@ func (r *request) creates(volume string) bool {
 
 // best returns a node that fits the whole job, or -1. It prefers the job's previous node, and then its tasks' scores.
 func (w *wholeJob) best() int {
-	if l := w.latest; l != nil && w.lacks(l.NodeOrdinal) == "" {
+	if l := w.latest; l != nil && w.whyUnfit(l.NodeOrdinal) == "" {
 		return l.NodeOrdinal
 	}
 	v := w.c.view
 	var candidates []candidate
 	for node := range v.nodes {
-		if w.total.Fits(v.free[node].Add(w.held[node])) && w.lacks(node) == "" {
+		if w.total.Fits(v.free[node].Add(w.held[node])) && w.whyUnfit(node) == "" {
 			tie := mix64(v.hash[node] ^ hashString(w.c.job.Name))
 			candidates = append(candidates, candidate{node: int32(node), tie: tie})
 		}
@@ -178,8 +178,8 @@ func (w *wholeJob) best() int {
 	return int(candidates[0].node)
 }
 
-// lacks returns why the node can't run the whole job, or "" if it can.
-func (w *wholeJob) lacks(node int) api.Reason {
+// whyUnfit returns why the node can't run the whole job, or "" if it can.
+func (w *wholeJob) whyUnfit(node int) api.Reason {
 	if why := w.rulesOut(node); why != "" {
 		return why
 	}
@@ -200,7 +200,7 @@ func (w *wholeJob) displacePreviews() api.Reason {
 	return room.report()
 }
 
-// rulesOut is like lacks, but ignores how much room the node has.
+// rulesOut is like whyUnfit, but ignores how much room the node has.
 func (w *wholeJob) rulesOut(node int) api.Reason {
 	n := w.c.view.nodes[node]
 	_, present := w.held[node]
@@ -255,7 +255,7 @@ func (c *reconciler) request(job *api.Job, t *api.Task) *request {
 	r.narrowed = true
 	r.addFixedSet("together", filter{Filter: api.Filter{Kind: api.FilterTogether}}, only, func(n *api.Node) api.Reason {
 		if w.node < 0 {
-			return w.lacks(c.view.ordinal(n.ID))
+			return w.whyUnfit(c.view.ordinal(n.ID))
 		}
 		return reason.TogetherOn.New(c.view.nodes[home].Name)
 	})

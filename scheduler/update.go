@@ -281,11 +281,11 @@ func (c *reconciler) reportLeftovers(t *api.Task, slots []slot) {
 	}
 }
 
-// previous returns the request used to replace missing instances while the deployment is on hold. Among the older
-// versions still in use, it picks the newest stable one, falling back to the newest with no failures. It returns nil if
-// no version qualifies. It also returns nil after an automatic revert, since the previous version is then the one that
-// failed.
-func (c *reconciler) previous(r *request) *request {
+// previousRequest returns the request used to replace missing instances while the deployment is on hold. Among the
+// older versions still in use, it picks the newest stable one, falling back to the newest with no failures. It returns
+// nil if no version qualifies. It also returns nil after an automatic revert, since the previous version is then the
+// one that failed.
+func (c *reconciler) previousRequest(r *request) *request {
 	d := c.state.Deployment(c.job.Name)
 	// A migration can take long, and the old version has to keep serving until then.
 	migrating := d != nil && d.Before != 0 && c.heldByRelease(r.task)

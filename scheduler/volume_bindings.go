@@ -49,8 +49,8 @@ func (r *request) loadBindings() {
 	if r.task.Count > 1 && slices.ContainsFunc(r.bound.claims, api.VolumeRequest.ForEachSlot) {
 		r.bound.siblings = map[string]int{}
 		for slot := range uint32(r.task.Count) {
-			if homes := r.homesOf(slot); len(homes) > 0 {
-				r.bound.siblings[homes[0].NodeID]++
+			if bound := r.bindingsOfSlot(slot); len(bound) > 0 {
+				r.bound.siblings[bound[0].NodeID]++
 			}
 		}
 	}
@@ -79,26 +79,26 @@ func (r *request) loadDirectories(claim api.VolumeRequest) {
 	r.bound.unclaimed = append(r.bound.unclaimed, r.findUnclaimed(claim))
 }
 
-// homesOf returns the volumes that keep a slot on a node, including those that this batch has placed.
-func (r *request) homesOf(slot uint32) []api.VolumeBinding {
-	homes := slices.Clone(r.bound.bySlot[slot])
+// bindingsOfSlot returns the volumes that keep a slot on a node, including those that this batch has placed.
+func (r *request) bindingsOfSlot(slot uint32) []api.VolumeBinding {
+	bound := slices.Clone(r.bound.bySlot[slot])
 	for _, claim := range r.job.BoundClaims(r.task.ForSlot(slot)) {
 		if !claim.Own() {
 			continue
 		}
 		if b, ok := new(r.view.state.OwnVolume(claim.Source)).Locate(api.VolumeBinding{}); ok {
-			homes = append(homes, b)
+			bound = append(bound, b)
 		} else if node, ok := r.view.volumeHomes[claim.Source]; ok {
 			n := r.view.nodes[node]
-			homes = append(homes,
+			bound = append(bound,
 				api.VolumeBinding{Volume: claim.Source, NodeID: n.ID, NodeName: n.Name, State: api.CopyPending})
 		}
 	}
-	return homes
+	return bound
 }
 
-// refusing returns one of a slot's own volumes that it must not start on, or the zero Volume.
-func (r *request) refusing(slot uint32) *api.Volume {
+// refusedVolume returns one of a slot's own volumes that it must not start on, or the zero Volume.
+func (r *request) refusedVolume(slot uint32) *api.Volume {
 	for _, claim := range r.job.BoundClaims(r.task.ForSlot(slot)) {
 		if v := r.view.state.OwnVolume(claim.Source); claim.Own() && v.Refuses(r.job) != "" {
 			return &v
@@ -156,7 +156,7 @@ func (r *request) forSlot(slot uint32) *request {
 	if len(r.bound.claims)+len(onHost) == 0 {
 		return r
 	}
-	own := r.homesOf(slot)
+	own := r.bindingsOfSlot(slot)
 	key := ""
 	if r.task.ForSlot(slot) != r.task {
 		key = fmt.Sprint(slot)
@@ -168,17 +168,17 @@ func (r *request) forSlot(slot uint32) *request {
 		key += " " + b.Source + "@" + b.NodeID
 	}
 	if r.bound.requests[key] == nil {
-		q := r.narrow(slot, own)
+		q := r.narrowToBindings(slot, own)
 		for _, b := range onHost {
-			q.stayWith(b)
+			q.requireHostBinding(b)
 		}
 		set(&r.bound.requests, key, q)
 	}
 	return r.bound.requests[key]
 }
 
-// narrow returns a copy of r with an additional filter that enforces the given bindings.
-func (r *request) narrow(slot uint32, own []api.VolumeBinding) *request {
+// narrowToBindings returns a copy of r with an additional filter that enforces the given bindings.
+func (r *request) narrowToBindings(slot uint32, own []api.VolumeBinding) *request {
 	nodes := r.view.nodes
 	allowed := newBitmap(len(nodes))
 	if len(own) == 0 {
@@ -195,7 +195,7 @@ func (r *request) narrow(slot uint32, own []api.VolumeBinding) *request {
 			seen = func(int) api.Reason { return why }
 		}
 	}
-	if why := r.refusing(slot).Refuses(r.job); why != "" {
+	if why := r.refusedVolume(slot).Refuses(r.job); why != "" {
 		clear(allowed)
 		seen = func(int) api.Reason { return why }
 	}
@@ -282,9 +282,9 @@ func (r *request) dataAdvice(slot uint32) api.Reason {
 // volumeAdvice suggests a command to create, move or release the slot's volumes. It returns "" if no command would
 // help.
 func (r *request) volumeAdvice(slot uint32) api.Reason {
-	own := r.homesOf(slot)
+	own := r.bindingsOfSlot(slot)
 	name := api.InstanceName(r.job.Name, r.task.Name, slot)
-	if v := r.refusing(slot); v.ID != "" {
+	if v := r.refusedVolume(slot); v.ID != "" {
 		return r.refusalAdvice(v)
 	}
 	var home *api.Node
@@ -343,7 +343,7 @@ func (r *request) moveAdvice(name string, volumes []string, home *api.Node, own 
 // lostAdvice suggests how the named instance can start again if the data of its binding never comes back.
 func (r *request) lostAdvice(name string, b api.VolumeBinding) api.Reason {
 	for _, n := range r.view.nodes {
-		if v := n.Volume(b.Volume); v != nil && r.mayContinue(n, v, b) {
+		if v := n.Volume(b.Volume); v != nil && r.mayHoldData(n, v, b) {
 			return reason.BoundToCopy.New(name, b.Volume, b.NodeName, n.Name, fmt.Sprintf("%.8s", v.ID))
 		}
 	}
@@ -359,8 +359,8 @@ func (r *request) lostAdvice(name string, b api.VolumeBinding) api.Reason {
 	return reason.BoundToLost.New(name, b.Volume, b.NodeName)
 }
 
-// mayContinue reports whether a node's volume is unused, and likely to hold the data of a binding.
-func (r *request) mayContinue(n *api.Node, v *api.NodeVolume, b api.VolumeBinding) bool {
+// mayHoldData reports whether a node's volume is unused, and likely to hold the data of a binding.
+func (r *request) mayHoldData(n *api.Node, v *api.NodeVolume, b api.VolumeBinding) bool {
 	if n.Status != api.NodeReady || !v.Namespaces.Allows(r.job.Namespace()) {
 		return false
 	}

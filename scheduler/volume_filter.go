@@ -47,9 +47,9 @@ func (r *request) useVolumesOf(task *api.Task) {
 	}
 }
 
-// apart narrows a slot that gets new volumes to the nodes that have the fewest of the task's others. They are probably
-// replicas, and never move by themselves.
-func (r *request) apart() *request {
+// awayFromSiblings narrows a slot that gets new volumes to the nodes that have the fewest volumes of the task's other
+// slots. Those volumes are probably replicas, and never move by themselves.
+func (r *request) awayFromSiblings() *request {
 	if r.bound.siblings == nil {
 		return r
 	}

@@ -45,7 +45,7 @@ type ComposeJob struct {
 // Origin returns the file, line and key in the project that a line of the task file comes from.
 func (j *ComposeJob) Origin(line int) string {
 	key := "services"
-	for _, n := range j.draft.at(line) {
+	for _, n := range j.draft.nodesAtLine(line) {
 		key = cmp.Or(n.what, key)
 	}
 	return j.project.locate(key)

@@ -85,7 +85,7 @@ func (d *dockerfile) apply(keyword, rest string) {
 	s := d.last
 	switch keyword {
 	case "FROM":
-		d.from(slices.DeleteFunc(d.global.words(rest), func(w string) bool { return strings.HasPrefix(w, "--") }))
+		d.startStage(slices.DeleteFunc(d.global.words(rest), func(w string) bool { return strings.HasPrefix(w, "--") }))
 	case "ARG":
 		for _, word := range s.words(rest) {
 			name, value, _ := strings.Cut(word, "=")
@@ -115,7 +115,7 @@ func (d *dockerfile) apply(keyword, rest string) {
 	}
 }
 
-func (d *dockerfile) from(words []string) {
+func (d *dockerfile) startStage(words []string) {
 	if len(words) == 0 {
 		return
 	}

@@ -120,11 +120,11 @@ func (n *node) remove(removed map[*node]bool) {
 	})
 }
 
-// at returns the nodes that span the given line in the most recent output, outermost first.
-func (n *node) at(line int) []*node {
+// nodesAtLine returns the nodes that span the given line in the most recent output, outermost first.
+func (n *node) nodesAtLine(line int) []*node {
 	for _, c := range n.children {
 		if c.from <= line && line <= c.to {
-			return append([]*node{c}, c.at(line)...)
+			return append([]*node{c}, c.nodesAtLine(line)...)
 		}
 	}
 	return nil

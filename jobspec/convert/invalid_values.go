@@ -25,7 +25,7 @@ func (c *conversion) renderValid(values map[string]string) ([]byte, error) {
 		}
 		removed := map[*node]bool{}
 		for _, f := range diags {
-			path := c.draft.at(f.Line)
+			path := c.draft.nodesAtLine(f.Line)
 			if len(path) == 0 {
 				return nil, api.Errorf(api.CodeInvalid, "%s: nothing in this file could be converted: %s",
 					c.FileName, c.firstDropped(f.Message))

@@ -43,7 +43,7 @@ func NewCapacity(load func(node int) (free api.Resources, instances []Instance))
 	return &Capacity{load: load, nodes: map[int]*nodeCapacity{}}
 }
 
-func (r *Capacity) of(node int) *nodeCapacity {
+func (r *Capacity) capacityOfNode(node int) *nodeCapacity {
 	if known := r.nodes[node]; known != nil {
 		return known
 	}
@@ -70,7 +70,7 @@ func (r *Capacity) of(node int) *nodeCapacity {
 // enough resources. ok is false if no node can make room.
 func (r *Capacity) Reserve(ask api.Resources, priority int, nodes iter.Seq[int]) (node int, stops []Instance, ok bool) {
 	for n := range nodes {
-		chosen, fits := r.of(n).choose(ask, priority)
+		chosen, fits := r.capacityOfNode(n).choose(ask, priority)
 		if !fits {
 			continue
 		}
@@ -83,7 +83,7 @@ func (r *Capacity) Reserve(ask api.Resources, priority int, nodes iter.Seq[int])
 	if !ok {
 		return 0, nil, false
 	}
-	on := r.of(node)
+	on := r.capacityOfNode(node)
 	for _, s := range stops {
 		on.free = on.free.Add(s.Held)
 		on.instances = slices.DeleteFunc(on.instances, func(i Instance) bool { return i.ID == s.ID })

@@ -147,7 +147,7 @@ func (j *assessment) count(c *count, row *model.AllocationRow) {
 	if placed := time.Unix(0, row.CreatedAt); ours && placed.After(c.newest) {
 		c.newest = placed
 	}
-	excused := j.excuses(row)
+	excused := j.blockedByOutage(row)
 	j.outage = j.outage || excused
 	c.note(row, ours)
 	switch {
@@ -309,8 +309,9 @@ func imageFailure(f model.Failure, t *api.Task) reason.Args1[string] {
 	return reason.NoFiles
 }
 
-// excuses reports whether an outage of the instance's node keeps it from becoming healthy or from being replaced.
-func (j *assessment) excuses(row *model.AllocationRow) bool {
+// blockedByOutage reports whether an outage of the instance's node keeps it from becoming healthy or from being
+// replaced.
+func (j *assessment) blockedByOutage(row *model.AllocationRow) bool {
 	if row.Failure != model.FailureEngine {
 		return false
 	}
@@ -318,9 +319,9 @@ func (j *assessment) excuses(row *model.AllocationRow) bool {
 	return !done && j.now.Before(j.d.CreatedAt.Add(api.MaxHold))
 }
 
-// heldUp reports whether the deployment only waits for an outage to end. Instances on working nodes keep their
-// deadlines, so that an outage can't hide a bad version.
-func (j *assessment) heldUp(s sum) bool {
+// waitsOnlyForOutage reports whether the deployment only waits for an outage to end. Instances on working nodes
+// keep their deadlines, so that an outage can't hide a bad version.
+func (j *assessment) waitsOnlyForOutage(s sum) bool {
 	awaitsPromotion := s.unpromoted && s.ready
 	return j.outage && !j.starting && !awaitsPromotion
 }
@@ -462,7 +463,7 @@ func (j *assessment) outcome() Outcome {
 		v.Step, v.Reason = model.StepPromote, reason.CanariesHealthy.New()
 	case j.resized(), progressed && !j.now.Before(storeAt):
 		v.Step = model.StepProgress
-	case j.heldUp(s):
+	case j.waitsOnlyForOutage(s):
 		j.awaitRecovery(&v, progress)
 	case s.unpromoted && (s.ready || s.wereReady):
 		meanwhile := reason.AwaitPromotion.New(j.d.Version)
