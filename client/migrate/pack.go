@@ -45,9 +45,11 @@ const (
 func Pack(ctx context.Context, w io.Writer, dir string) error {
 	out, sum := bufio.NewWriterSize(w, bufferSize), crc32.NewIEEE()
 	p := &packer{ctx: ctx, tar: tar.NewWriter(io.MultiWriter(out, sum))}
-	// Try to send the error to the receiver, which would otherwise only see a broken connection.
-	if err := p.pack(dir); err != nil && (ctx.Err() != nil || p.writeRecord(recordError, err.Error()) != nil) {
-		return err
+	if err := p.pack(dir); err != nil {
+		// Try to send the error to the receiver, which would otherwise only see a broken connection.
+		if ctx.Err() != nil || p.writeRecord(recordError, err.Error()) != nil {
+			return err
+		}
 	}
 	if err := p.tar.Close(); err != nil {
 		return err

@@ -84,8 +84,8 @@ func (u *unpacker) readAll() error {
 		return unexpectedEnd(err)
 	}
 	u.total, err = strconv.ParseInt(h.PAXRecords[recordBytes], 10, 64)
-	if err != nil ||
-		h.Typeflag != tar.TypeXGlobalHeader || u.total < 0 {
+	hasTotal := err == nil && u.total >= 0
+	if h.Typeflag != tar.TypeXGlobalHeader || !hasTotal {
 		return errInvalid
 	}
 	for {
@@ -125,6 +125,19 @@ func unexpectedEnd(err error) error {
 	return err
 }
 
+// hasRegularFile reports whether name is a regular file in a directory that Unpack has created.
+func (u *unpacker) hasRegularFile(name string) bool {
+	if !fs.ValidPath(name) {
+		return false
+	}
+	info, err := u.root.Lstat(name)
+	if err != nil {
+		return false
+	}
+	_, parentUnpacked := u.dirs[path.Dir(name)]
+	return info.Mode().IsRegular() && parentUnpacked
+}
+
 // createEntry extracts a single entry. To avoid writing through a link, it fails if the entry already exists or if its
 // parent directory was not created by Unpack.
 func (u *unpacker) createEntry(h *tar.Header) error {
@@ -133,7 +146,9 @@ func (u *unpacker) createEntry(h *tar.Header) error {
 		u.rememberDir(name, h)
 		return nil
 	}
-	if _, ok := u.dirs[path.Dir(name)]; !ok || !fs.ValidPath(name) || name == "." {
+	_, parentUnpacked := u.dirs[path.Dir(name)]
+	belowRoot := fs.ValidPath(name) && name != "."
+	if !parentUnpacked || !belowRoot {
 		return fmt.Errorf("%w: invalid name %.80q", errInvalid, h.Name)
 	}
 	switch h.Typeflag {
@@ -151,11 +166,7 @@ func (u *unpacker) createEntry(h *tar.Header) error {
 		return u.setOwner(name, h)
 	case tar.TypeLink:
 		first := path.Clean(h.Linkname)
-		info, err := os.FileInfo(nil), error(nil)
-		if fs.ValidPath(first) {
-			info, err = u.root.Lstat(first)
-		}
-		if _, ok := u.dirs[path.Dir(first)]; err != nil || info == nil || !info.Mode().IsRegular() || !ok {
+		if !u.hasRegularFile(first) {
 			return fmt.Errorf("%w: hard link %.80q refers to a missing file", errInvalid, h.Name)
 		}
 		return u.root.Link(first, name)

@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -24,7 +23,7 @@ func (s *Service) BackUpVolume(ctx context.Context, o rpc.BackupOrder, repositor
 	progress func(api.VolumeBackupProgress)) (*rpc.BackupResult, error) {
 	s.transfers.Add(1)
 	defer s.transfers.Add(-1)
-	// Two backups of a volume would take each other for writers. The leader limits the total.
+	// Run one backup of a volume at a time, or each would mistake the other for a writer. The leader limits the total.
 	if err := s.backups.Wait(ctx, o.Volume, share.Each(1)); err != nil {
 		return nil, err
 	}
@@ -69,8 +68,11 @@ func (s *Service) backUpDump(ctx context.Context, b volume.Backup) (*rpc.BackupR
 	}
 	return b.Dump(ctx, redact, func(ctx context.Context, stdout, stderr io.Writer) (int, error) {
 		v, err := s.cfg.Runner.View(ctx, id, "")
-		if err != nil || v.Driver == nil || v.Instance == (driver.Handle{}) {
-			return -1, cmp.Or(err, errors.New("the instance is not running"))
+		if err != nil {
+			return -1, err
+		}
+		if v.Driver == nil || v.Instance == (driver.Handle{}) {
+			return -1, errors.New("the instance is not running")
 		}
 		v.AwaitResume(ctx)
 		return v.Driver.Exec(ctx, v.Instance,

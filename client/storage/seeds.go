@@ -29,7 +29,11 @@ func (s *Service) ApplySeeds(ctx context.Context, r *launch.Request, t *api.Task
 	for _, request := range api.VolumeClaims(t.Volumes) {
 		n := s.cfg.Node.Describe()
 		v := n.Volume(request.Source)
-		if s.cfg.Volumes == nil || v == nil || (v.Made == nil && !request.Seeded()) {
+		if s.cfg.Volumes == nil || v == nil {
+			continue
+		}
+		configured := v.Made == nil
+		if configured && !request.Seeded() {
 			continue
 		}
 		o := volume.SeedOrder{Job: r.Job, Source: seedSource{r, request, images},
@@ -37,7 +41,7 @@ func (s *Service) ApplySeeds(ctx context.Context, r *launch.Request, t *api.Task
 			StopWriters: func(ctx context.Context) error { return s.stopWriters(ctx, r.Main.ID, request) }}
 		if request.Seeded() && r.Main.Status.StartedAt == 0 {
 			o.Seed = *request.Seed
-			if v.Made == nil || v.ReadOnly || n.LacksVolume(r.Job, &request) != "" {
+			if configured || v.ReadOnly || n.LacksVolume(r.Job, &request) != "" {
 				return fmt.Errorf("volume %s can't take a seed on node %s: see 'cube volume status %[1]s'", v.Name, n.Name)
 			}
 		}
@@ -49,7 +53,7 @@ func (s *Service) ApplySeeds(ctx context.Context, r *launch.Request, t *api.Task
 }
 
 // stopWriters ends the other instances that write to a volume, unless they are waiting for the same seed. The servers
-// may only replace them once this one is healthy, so waiting would not do.
+// may only replace them once this one is healthy, so waiting for them could take forever.
 func (s *Service) stopWriters(ctx context.Context, own api.ID, request api.VolumeRequest) error {
 	for {
 		var writers []*instance.Allocation
@@ -63,13 +67,16 @@ func (s *Service) stopWriters(ctx context.Context, own api.ID, request api.Volum
 				}
 			}
 			for _, a := range writers {
-				if r.Task(a) != nil && a.StopReason() == "" { // Without its job, it may be no writer.
+				if r.Task(a) != nil && a.StopReason() == "" { // If its task is unknown, it may not be a writer.
 					r.Step(a, instance.Stop{Reason: reason.VolumeReseeding.New(request.Source)})
 				}
 			}
 		})
-		if err != nil || len(writers) == 0 || !signal.Pause(ctx, orphanPoll) {
-			return cmp.Or(err, ctx.Err())
+		if err != nil {
+			return err
+		}
+		if len(writers) == 0 || !signal.Pause(ctx, orphanPoll) {
+			return ctx.Err()
 		}
 	}
 }
@@ -111,10 +118,13 @@ func (s seedSource) Listing(ctx context.Context) (l seed.Listing, _ error) {
 		return l, err
 	}
 	l, err = seed.Parse(data)
-	if err == nil && (l.Entries == nil || l.Size() > seed.MaxBytes) {
+	if err != nil {
+		return l, err
+	}
+	if l.Entries == nil || l.Size() > seed.MaxBytes {
 		return l, errors.New("the seed is empty or too large")
 	}
-	return l, err
+	return l, nil
 }
 
 func (s seedSource) Content(ctx context.Context) (io.ReadCloser, error) {

@@ -61,7 +61,8 @@ func (s *Service) look(name, subpath string) (*model.VolumeDone, error) {
 		return nil, err
 	}
 	defer root.Close()
-	switch info, err := root.Stat(subpath); {
+	info, err := root.Stat(subpath)
+	switch {
 	case errors.Is(err, os.ErrNotExist):
 		return &model.VolumeDone{}, nil
 	case err != nil:
@@ -175,7 +176,8 @@ func (s *Service) CreateVolumes(j *api.Job, t *api.Task, a *instance.State) erro
 func (s *Service) CheckVolumeData(r *launch.Request, t *api.Task) error {
 	first := !r.Main.EverStarted()
 	restart := r.Instance.Ref() == r.Main.Ref() && r.Main.Status.StartedAt != 0
-	if s.cfg.Volumes == nil || (!first && !restart) {
+	beginsRun := first || restart
+	if s.cfg.Volumes == nil || !beginsRun {
 		return nil
 	}
 	for _, v := range t.Volumes {
@@ -226,12 +228,15 @@ func (s *Service) checkNameUnmounted(ctx context.Context, name string) error {
 // orphanPoll is how often awaitOrphansUsing checks whether they have ended.
 const orphanPoll = 250 * time.Millisecond
 
-// awaitOrphansUsing waits for the end of a volume's users that a restored state doesn't know, until ctx is
-// done. No command could stop those.
+// awaitOrphansUsing waits until no orphan uses the volume, or until ctx is done. An orphan is an instance that the
+// servers don't know after a restore, so no command can stop it.
 func (s *Service) awaitOrphansUsing(ctx context.Context, name string) {
 	for {
 		orphan, err := s.findUser(ctx, name, (*instance.Allocation).IsOrphan)
-		if err != nil || orphan == "" || !signal.Pause(ctx, orphanPoll) {
+		if err != nil || orphan == "" {
+			return
+		}
+		if !signal.Pause(ctx, orphanPoll) {
 			return
 		}
 	}

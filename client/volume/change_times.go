@@ -48,7 +48,11 @@ func stampingOf(dir string) stamping {
 // fails, for example because the agent doesn't own a file, restic has to read all files.
 func touchChanged(ctx context.Context, dir string, from, to time.Time) error {
 	var root unix.Stat_t
-	if unix.Stat(dir, &root) != nil || stampingOf(dir) == stampsNever || !to.Round(0).After(from) {
+	if err := unix.Stat(dir, &root); err != nil {
+		return errUnreliableTimes
+	}
+	clockAdvanced := to.Round(0).After(from)
+	if stampingOf(dir) == stampsNever || !clockAdvanced {
 		return errUnreliableTimes
 	}
 	return dirtree.Walk(ctx, dir, func(parent int, name string, stat *unix.Stat_t) error {
@@ -57,7 +61,8 @@ func touchChanged(ctx context.Context, dir string, from, to time.Time) error {
 			tick = 2 * time.Second // the file system only stores seconds
 		}
 		flushed := stat.Dev == root.Dev && changed.Add(tick).Before(from)
-		if stat.Mode&unix.S_IFMT != unix.S_IFREG || flushed || changed.After(to) {
+		outsidePeriod := flushed || changed.After(to)
+		if stat.Mode&unix.S_IFMT != unix.S_IFREG || outsidePeriod {
 			return nil
 		}
 		time.Sleep(min(tick, time.Until(changed.Add(tick))))

@@ -7,8 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A database that finds an empty directory starts over and looks healthy. So nothing starts on another directory than
-// the one that had the data, or on an emptied volume that a backup could fill. Any other volume may be a spool.
+// A database that finds an empty directory starts over and looks healthy. So a program must not start if the volume's
+// directory was swapped, or if the volume was emptied and a backup could fill it. It may start on any other empty
+// volume, because some volumes, such as spool directories, become empty in normal use.
 
 // CheckStart returns an error if a program must not start to write to the volume.
 func (s *Store) CheckStart(name string, backedUp bool) error {
@@ -49,7 +50,8 @@ func (s *Store) noteFiles(name, dir string, hasFiles bool) {
 			r.Store = identify(s.dir)
 		}
 	}
-	if r.unsaved || r.Filled != old.Filled || r.Emptied != old.Emptied || r.observed != old.observed {
+	changed := r.Filled != old.Filled || r.Emptied != old.Emptied || r.observed != old.observed
+	if r.unsaved || changed {
 		s.note(name, r)
 	}
 }
@@ -61,11 +63,14 @@ func (s *Store) swapped(r record, dir string) bool {
 		return false
 	}
 	copied := r.Store.differs(identify(s.dir))
-	return !copied || (r.Filled && isEmpty(dir))
+	if !copied {
+		return true
+	}
+	return r.Filled && isEmpty(dir)
 }
 
-// directoryID tells a directory from another one at the same path. The numbers of its device and its inode would not:
-// they are reused, and some change with each mount.
+// directoryID distinguishes directories that have had the same path. Device and inode numbers can't do that: they are
+// reused, and some change with each mount.
 type directoryID struct {
 	FileSystem int64 // its type; 0 if unknown
 	Created    int64 // Unix nanoseconds; 0 if unknown

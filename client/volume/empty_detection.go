@@ -33,7 +33,9 @@ func (s *Store) markEmpty(volumes []api.NodeVolume) {
 		if !empty {
 			hadData[id] = now
 		}
-		v.Empty = (v.Emptied && empty) || now.Sub(hadData[id]) >= emptyDelay
+		lostItsData := v.Emptied && empty
+		longEmpty := now.Sub(hadData[id]) >= emptyDelay
+		v.Empty = lostItsData || longEmpty
 	}
 	s.hadData = hadData
 }
@@ -46,5 +48,8 @@ func isEmpty(dir string) bool {
 	}
 	defer f.Close()
 	names, err := f.Readdirnames(4)
-	return errors.Is(err, io.EOF) || (err == nil && !slices.ContainsFunc(names, isData))
+	if err != nil {
+		return errors.Is(err, io.EOF)
+	}
+	return !slices.ContainsFunc(names, isData)
 }

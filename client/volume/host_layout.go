@@ -54,8 +54,10 @@ func (h *host) aliases(path string) []string {
 	inner := filepath.Join(home.root, strings.TrimPrefix(path, home.point))
 	paths := []string{path}
 	for _, m := range h.mounts {
+		if m.device != home.device || m == home {
+			continue
+		}
 		switch {
-		case m.device != home.device || m == home:
 		case within(inner, m.root):
 			paths = append(paths, filepath.Join(m.point, strings.TrimPrefix(inner, m.root)))
 		case overlap(m.root, inner):
@@ -72,20 +74,24 @@ func runningAgentDirs() (dirs []string) {
 	seen := map[string]bool{}
 	for line := range strings.Lines(string(locks)) {
 		f := strings.Fields(line)
-		if len(f) < 5 || f[1] != "FLOCK" || seen[f[4]] {
+		if len(f) < 5 || f[1] != "FLOCK" {
 			continue
 		}
-		seen[f[4]] = true
-		if args, _ := os.ReadFile("/proc/" + f[4] + "/cmdline"); !strings.Contains(string(args), "\x00agent\x00") {
+		pid := f[4]
+		if seen[pid] {
 			continue
 		}
-		files, _ := filepath.Glob("/proc/" + f[4] + "/fd/*")
+		seen[pid] = true
+		if args, _ := os.ReadFile("/proc/" + pid + "/cmdline"); !strings.Contains(string(args), "\x00agent\x00") {
+			continue
+		}
+		files, _ := filepath.Glob("/proc/" + pid + "/fd/*")
 		for _, fd := range files {
 			path, _ := os.Readlink(fd)
+			isAgentLock := strings.HasSuffix(path, "/server/lock") || strings.HasSuffix(path, "/client/lock")
 			// A process in a container could report any path, so make sure that the path refers to the same file on the
 			// host.
-			if (strings.HasSuffix(path, "/server/lock") || strings.HasSuffix(path, "/client/lock")) &&
-				sameFile(fd, path) {
+			if isAgentLock && sameFile(fd, path) {
 				dirs = append(dirs, filepath.Dir(path))
 			}
 		}

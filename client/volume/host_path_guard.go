@@ -57,7 +57,8 @@ func (g *Guard) Mounts(v driver.Volume) ([]driver.Volume, error) {
 	// Docker before version 25 leaves nested mounts writable, and write access to /sys/fs/cgroup is enough to gain root
 	// access.
 	byEntry := mountedByEntry(v.Path)
-	v.NonRecursive = byEntry || v.Path == "/dev" || (v.ReadOnly && isSystem(v.Path))
+	readOnlySystemPath := v.ReadOnly && isSystem(v.Path)
+	v.NonRecursive = byEntry || v.Path == "/dev" || readOnlySystemPath
 	v.Path = real
 	if byEntry {
 		return h.safeEntries(v), nil
@@ -71,9 +72,10 @@ func (g *Guard) Mounts(v driver.Volume) ([]driver.Volume, error) {
 func (g *Guard) Release(inUse func(volume string) bool) error {
 	return g.history.release(func(d writableDir) bool {
 		// Skip volumes that are still writable, so that short-lived instances don't cause disk writes.
-		return !slices.ContainsFunc(g.configured(), func(v api.NodeVolume) bool {
+		stillWritable := slices.ContainsFunc(g.configured(), func(v api.NodeVolume) bool {
 			return v.Name == d.Volume && !v.ReadOnly && resolve(v.Path) == d.Path
-		}) && !inUse(d.Volume)
+		})
+		return !stillWritable && !inUse(d.Volume)
 	})
 }
 
@@ -143,11 +145,13 @@ func (g *Guard) checkHistory(path string, steps []lookup) error {
 	}
 	for _, outer := range dirs {
 		for _, l := range steps {
-			switch {
-			case !within(l.dir, outer.Path):
-			case outer.Mounted:
+			if !within(l.dir, outer.Path) {
+				continue
+			}
+			if outer.Mounted {
 				return fmt.Errorf("%s is inside %s, where a running instance could replace it with a symlink: stop the tasks that write to volume %s", path, outer.Path, outer.Volume)
-			case l.symlink:
+			}
+			if l.symlink {
 				return fmt.Errorf("%s follows a symlink that a task may have created in volume %s (%s): use a path without symlinks", path, outer.Volume, outer.Path)
 			}
 		}

@@ -95,7 +95,7 @@ func (s *Store) beginTransfer(c model.VolumeChange, accept func() error) (*trans
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if t := s.incoming[c.Name]; (t != nil && t.running) || s.received(c) {
+	if s.receiving(c.Name) || s.received(c) {
 		return nil, api.Errorf(api.CodeBusy, "volume %s is already being received", c.Name)
 	}
 	t := &transfer{move: c.Request}
@@ -135,8 +135,18 @@ func (s *Store) createdBy(c model.VolumeChange) bool {
 	return c.Request != "" && s.made[c.Name].Request == c.Request
 }
 
+// receiving reports whether a move or a restore is transferring the volume's files. The caller must hold s.mu.
+func (s *Store) receiving(name string) bool {
+	t := s.incoming[name]
+	return t != nil && t.running
+}
+
+// received reports whether the request has delivered its files, either as a new volume or staged for an existing one.
 func (s *Store) received(c model.VolumeChange) bool {
-	return (s.createdBy(c) && s.exists(c.Name)) || (s.staged(c) && s.directory(c.Name) != "")
+	if s.createdBy(c) && s.exists(c.Name) {
+		return true
+	}
+	return s.staged(c) && s.directory(c.Name) != ""
 }
 
 func (s *Store) progress(c model.VolumeChange) (*model.VolumeDone, error) {

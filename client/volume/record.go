@@ -105,7 +105,8 @@ func (s *Store) write(name string, r record) error {
 	return nil
 }
 
-// note is like write for what the node has observed. That holds even if the disk is full, so Find writes it later.
+// note stores what the node has observed. If the write fails, for example on a full disk, it keeps the record in
+// memory, and Find writes it later.
 func (s *Store) note(name string, r record) {
 	if all, _ := s.records(name); s.write(name, r) != nil {
 		r.unsaved = true

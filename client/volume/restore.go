@@ -68,18 +68,19 @@ func (s *Store) Restore(o rpc.RestoreOrder, fill FillFunc) error {
 		return fill(dir, func(written int64) { t.copied.Store(min(written, o.Size)) })
 	})
 	adopts := dir == "" && r.Source == ""
-	switch {
-	case err != nil:
-	case adopts:
-		err = s.adopt(o.Change, r.New)
-	default:
-		err = s.awaitInstall(o.Change, r)
+	if err == nil {
+		if adopts {
+			err = s.adopt(o.Change, r.New)
+		} else {
+			err = s.awaitInstall(o.Change, r)
+		}
 	}
 	if err != nil || adopts {
 		_ = dirtree.Remove(r.Work) // If this fails, the next attempt or VolumeDiscard reports the error.
 		s.dropTrash(r.Trash)
 	}
-	if dir != "" && err != nil && strings.Contains(err.Error(), unix.ENOSPC.Error()) {
+	diskFull := err != nil && strings.Contains(err.Error(), unix.ENOSPC.Error())
+	if dir != "" && diskFull {
 		err = fmt.Errorf("%w. The node needs room for both copies. Restore to another node, or %s", err,
 			s.howToMakeRoom(o.Change.Name))
 	}
@@ -120,8 +121,8 @@ func (s *Store) planRestore(o rpc.RestoreOrder, dir string) (replacement, error)
 	return r, err
 }
 
-// gather gets the new files ready. If the restore works inside the volume, nothing can be renamed to or from the trash,
-// so it copies. No instance uses the volume then.
+// gather gets the new files ready. If the restore works inside the volume, files can't be renamed to or from the trash,
+// so gather copies them. In that case, no instance uses the volume.
 func (s *Store) gather(r *replacement, dir string, fill func(dir string) error) (err error) {
 	inside := filepath.Dir(r.Work) == dir
 	if inside && r.Trash != "" {
@@ -134,8 +135,11 @@ func (s *Store) gather(r *replacement, dir string, fill func(dir string) error) 
 		}
 	}
 	if r.Source == "" {
-		if err := stage(r.Work, r.Root, fill); err != nil || inside || r.Trash == "" {
+		if err := stage(r.Work, r.Root, fill); err != nil {
 			return err
+		}
+		if inside || r.Trash == "" {
+			return nil // The old files are already in the trash, or they won't be kept.
 		}
 		return checkRoom(dir, dir, false)
 	}
@@ -170,7 +174,10 @@ func (s *Store) awaitInstall(c model.VolumeChange, r replacement) error {
 
 // directory returns the real path of a volume that is configured or exists, and "" otherwise.
 func (s *Store) directory(name string) string {
-	if _, made := s.made[name]; s.named(name) || (made && s.exists(name)) {
+	if s.named(name) {
+		return resolve(s.volume(name).Path)
+	}
+	if _, made := s.made[name]; made && s.exists(name) {
 		return resolve(s.volume(name).Path)
 	}
 	return ""
@@ -205,14 +212,15 @@ func (s *Store) workDir(name string) string {
 	return s.path(restoreDir + "-" + name)
 }
 
-// acceptReplacement finds everything that could stop the replacement once it can't be undone.
+// acceptReplacement checks in advance for problems that would stop the replacement when it can no longer be undone.
 func (s *Store) acceptReplacement(o rpc.RestoreOrder, dir string) error {
 	name := o.Change.Name
 	if s.named(name) {
 		usable, _ := s.guard.filter(s.static)
-		if !slices.ContainsFunc(usable, func(v api.NodeVolume) bool {
+		writable := slices.ContainsFunc(usable, func(v api.NodeVolume) bool {
 			return v.Name == name && !v.System && !v.ReadOnly
-		}) {
+		})
+		if !writable {
 			return fmt.Errorf("volume %s in the node's configuration is read-only or unavailable: restore to another node", name)
 		}
 	}
@@ -263,7 +271,9 @@ func stage(work string, root rpc.VolumeRoot, fill func(dir string) error) error 
 	}
 	// Another node made the snapshot. A device file in it could open this node's disks to a task.
 	err := dirtree.Walk(context.Background(), fresh, func(dir int, name string, stat *unix.Stat_t) error {
-		if kind := stat.Mode & unix.S_IFMT; (kind == unix.S_IFBLK || kind == unix.S_IFCHR) && stat.Rdev != 0 {
+		kind := stat.Mode & unix.S_IFMT
+		isDevice := kind == unix.S_IFBLK || kind == unix.S_IFCHR
+		if isDevice && stat.Rdev != 0 {
 			return unix.Unlinkat(dir, name, 0)
 		}
 		return nil
@@ -332,7 +342,11 @@ func (s *Store) staged(c model.VolumeChange) bool {
 
 // checkStillEmpty returns an error if a restore would overwrite files that have appeared since it began.
 func (s *Store) checkStillEmpty(c model.VolumeChange) error {
-	if r, _ := s.readReplacement(phaseStaged, c.Name); s.staged(c) && !r.Replace && !isEmpty(s.directory(c.Name)) {
+	r, _ := s.readReplacement(phaseStaged, c.Name)
+	if !s.staged(c) || r.Replace {
+		return nil
+	}
+	if !isEmpty(s.directory(c.Name)) {
 		return api.Errorf(api.CodeConflict, "volume %s now contains data: run the command again", c.Name)
 	}
 	return nil

@@ -59,16 +59,24 @@ func (s *Store) ApplySeed(ctx context.Context, v *api.NodeVolume, o SeedOrder) e
 	defer o.noteStart(v.Path)
 	r := readSeedRecord(v.Path)
 	besideService := o.Job.OneOff != nil && !o.Job.OneOff.Exclusive
-	wanted := o.Seed.HasContent() && (r.Digest == "" || (o.Seed.Use == api.SeedReplaces && !besideService))
-	if !wanted || r.Digest == o.Seed.Digest || r.outdates(o.Job) {
+	neverSeeded := r.Digest == ""
+	replacesEarlierSeed := o.Seed.Use == api.SeedReplaces && !besideService
+	wanted := o.Seed.HasContent() && (neverSeeded || replacesEarlierSeed)
+	if !wanted {
+		return nil
+	}
+	if r.Digest == o.Seed.Digest || r.outdates(o.Job) {
 		return nil
 	}
 	if _, ok := r.untouched(ctx, v); !ok {
 		return ctx.Err()
 	}
 	l, err := o.Source.Listing(ctx)
-	if err != nil || (len(l.Entries) == 1 && !isEmpty(v.Path)) { // A missing directory never empties a volume.
+	if err != nil {
 		return err
+	}
+	if len(l.Entries) == 1 && !isEmpty(v.Path) { // A missing directory never empties a volume.
+		return nil
 	}
 	if ok, err := o.mayReplace(ctx, v, r); !ok {
 		return err

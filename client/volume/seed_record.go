@@ -19,8 +19,8 @@ import (
 	"cube/internal/lib/seed"
 )
 
-// seedAttribute is the extended attribute of a volume's directory that holds its seedRecord. It is no file, and yet it
-// goes along when the volume is moved.
+// seedAttribute is the extended attribute of a volume's directory that holds its seedRecord. It adds no file to the
+// volume, but it moves with the volume.
 const seedAttribute = "user.cube.seed"
 
 // seedRecord says which seed a volume has got. A task can change it, but only harms its own volume.
@@ -62,8 +62,11 @@ func (r seedRecord) untouched(ctx context.Context, v *api.NodeVolume) (files []s
 		return nil, isEmpty(v.Path)
 	}
 	files, sum, err := r.scan(ctx, v.Path)
-	// An agent without root may be unable to replace what a program has only made its own.
-	return files, err == nil && sum == r.Sum && (os.Geteuid() == 0 || checkMovable(v.Path) == nil)
+	if err != nil || sum != r.Sum {
+		return files, false
+	}
+	// A program may have changed only owners or modes. An agent without root may then be unable to replace the files.
+	return files, os.Geteuid() == 0 || checkMovable(v.Path) == nil
 }
 
 // scan returns the files and links in dir, and a checksum of their names and contents. Owners, modes and empty
@@ -87,7 +90,8 @@ func (r seedRecord) scan(ctx context.Context, dir string) (files []string, sum s
 		if left < 0 || len(files) > seed.MaxEntries {
 			return errors.New("the volume has more than its seed")
 		}
-		if size > 0 || !e.Type().IsRegular() || !slices.Contains(r.MountPoints, name) {
+		emptyMountPoint := size <= 0 && e.Type().IsRegular() && slices.Contains(r.MountPoints, name)
+		if !emptyMountPoint {
 			files = append(files, name)
 			fmt.Fprintf(all, "%q %v %q\n", name, e.Type(), content)
 		}

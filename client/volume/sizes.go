@@ -71,14 +71,16 @@ func (s *Sizes) record(id volumeID, size int64, took time.Duration) {
 	m, now := s.known[id], time.Now()
 	m.due = now.Add(took * sizeRestFactor * time.Duration(len(s.known)))
 	refill := max(0, s.fullAt.Sub(now)) + sizeRefill
-	switch {
-	case size == 0:
-	case m.peak == 0 || (size > m.peak && differs(m.peak, size)):
-		m.reported = size
-		m.peak = size
-	case differs(m.reported, size) && refill <= sizeBurst*sizeRefill:
-		m.reported = size
-		s.fullAt = now.Add(refill)
+	if size != 0 {
+		newPeak := size > m.peak && differs(m.peak, size)
+		switch {
+		case m.peak == 0 || newPeak:
+			m.reported = size
+			m.peak = size
+		case differs(m.reported, size) && refill <= sizeBurst*sizeRefill:
+			m.reported = size
+			s.fullAt = now.Add(refill)
+		}
 	}
 	s.known[id] = m
 }

@@ -103,7 +103,7 @@ func (s *spool) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mu.Unlock()
 	var err error
 	switch {
-	case r.Method == http.MethodPost && (kind == "index" || (kind == "data" && s.holdsPacks.Load())):
+	case r.Method == http.MethodPost && s.holdsBack(kind):
 		err = s.add(name, r.Body)
 	case name == "/index/":
 		w.Header().Set("Content-Type", "application/vnd.x.restic.rest.v2")
@@ -119,6 +119,14 @@ func (s *spool) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.abort(err)
 		http.Error(w, err.Error(), http.StatusForbidden)
 	}
+}
+
+// holdsBack reports whether new files of a kind go to the spool instead of the store.
+func (s *spool) holdsBack(kind string) bool {
+	if kind == "data" {
+		return s.holdsPacks.Load()
+	}
+	return kind == "index"
 }
 
 func (s *spool) indexes() []listedFile {

@@ -151,7 +151,7 @@ func (s *Store) Change(c model.VolumeChange) (*model.VolumeDone, error) {
 }
 
 // CreateOnce creates a volume unless it exists. Normally, the servers decide whether a volume that has disappeared may
-// be replaced. They bind no slots to the volumes of jobs for every node, so CreateOnce never replaces those.
+// be replaced. But they don't bind slots to per-node volumes, so CreateOnce never replaces those.
 func (s *Store) CreateOnce(c model.VolumeChange) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -159,7 +159,10 @@ func (s *Store) CreateOnce(c model.VolumeChange) error {
 		return err
 	}
 	_, known := s.made[c.Name]
-	if known && (s.exists(c.Name) || c.Label.Kind == api.VolumePerNode) {
+	if known && s.exists(c.Name) {
+		return nil
+	}
+	if known && c.Label.Kind == api.VolumePerNode {
 		return nil
 	}
 	_, err := s.create(c)

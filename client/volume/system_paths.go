@@ -67,9 +67,16 @@ func (h *host) safeEntries(v driver.Volume) (mounts []driver.Volume) {
 		info, err := os.Stat(entry.Path)
 		volatile := slices.ContainsFunc([]string{"/dev", "/proc", "/run", "/sys", "/tmp"},
 			func(dir string) bool { return overlap(entry.Path, dir) && !within(v.Path, dir) })
+		if err != nil || volatile {
+			continue
+		}
+		if !info.IsDir() && !info.Mode().IsRegular() {
+			continue
+		}
+		if e.Type()&fs.ModeSymlink != 0 && v.Path != "/" {
+			continue // Only follow links such as /bin, which belong to root.
+		}
 		switch {
-		case err != nil, volatile, !info.IsDir() && !info.Mode().IsRegular():
-		case e.Type()&fs.ModeSymlink != 0 && v.Path != "/": // Only follow links such as /bin, which belong to root.
 		case exposed(entry.Path, hidden) == "":
 			mounts = append(mounts, entry)
 		case e.IsDir() && !slices.ContainsFunc(hidden, func(dir string) bool { return within(entry.Path, dir) }):

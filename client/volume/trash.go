@@ -106,14 +106,16 @@ func noRoom(cause error) error {
 	return api.Errorf(api.CodeConflict, "the node's trash has no room for the current data (%w). Make room, or add -no-undo to delete that data for good. For an import, first use 'cube volume delete -no-undo'", cause)
 }
 
-// crowds reports whether keeping size bytes is what leaves a disk short of space. free is what would be left. Below a
-// tenth, the node begins to stop instances.
+// crowds reports whether keeping size bytes is to blame for a disk that is short of space. free is the space that
+// would be left. A disk is short of space if less than a tenth is free.
 func crowds(size, free, total int64) bool {
-	return free < total/10 && (free+size >= total/10 || size > free)
+	short := free < total/10
+	enoughIfDeleted := free+size >= total/10
+	return short && (enoughIfDeleted || size > free)
 }
 
-// checkRoom returns an error if the disk of path can't keep the files of dir. copied says that they have yet to get
-// there.
+// checkRoom returns an error if the disk of path has no room to keep the files of dir. Set copied if the files still
+// have to be copied to that disk.
 func checkRoom(dir, path string, copied bool) error {
 	var disk unix.Statfs_t
 	if err := unix.Statfs(path, &disk); err != nil || isEmpty(dir) {
@@ -167,35 +169,48 @@ func (s *Store) dropTrash(id string) {
 // restoreUses reports whether a restore of the volume may need an entry of the trash.
 func (s *Store) restoreUses(name, id string) bool {
 	for _, phase := range []string{phaseStaged, phaseClearing, phaseFilling, phaseCleaning} {
-		if r, err := s.readReplacement(phase, name); r.Source == id || r.Trash == id ||
-			(err != nil && !errors.Is(err, fs.ErrNotExist)) {
+		r, err := s.readReplacement(phase, name)
+		namesEntry := r.Source == id || r.Trash == id
+		unreadable := err != nil && !errors.Is(err, fs.ErrNotExist)
+		if namesEntry || unreadable {
 			return true
 		}
 	}
-	return s.incoming[name] != nil && s.incoming[name].running
+	return s.receiving(name)
 }
 
 // TidyTrash deletes the copies that have expired, and measures new ones. It can take long, but holds up nothing else.
 func (s *Store) TidyTrash(ctx context.Context) (problems error) {
 	entries, _ := os.ReadDir(s.path(trashDir)) // missing until something is deleted
 	for _, e := range entries {
-		if t, garbage := s.expire(e.Name()); garbage {
+		t, garbage := s.expire(e.Name())
+		if garbage {
 			problems = errors.Join(problems, dirtree.Remove(s.trashPath(e.Name())))
-		} else if t.ID != "" && t.Size == 0 && exists(t.Path) {
+			continue
+		}
+		unmeasured := t.ID != "" && t.Size == 0
+		if unmeasured && exists(t.Path) {
 			problems = errors.Join(problems, s.setTrashedSize(t.ID, max(1, sizeOf(ctx, t.Path))))
 		}
 	}
 	return problems
 }
 
-// expire ends an entry if its time is up, or if a crash has left it unfinished. One whose record can't be read stays.
+// expire reports whether an entry's files may be deleted. It first erases the record if the entry has expired, or if a
+// crash has left it without data. An entry stays if its record exists but can't be read.
 func (s *Store) expire(id string) (_ api.TrashedCopy, garbage bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	t, err := s.trashed(id)
+	if err != nil {
+		return t, errors.Is(err, fs.ErrNotExist)
+	}
 	_, dataErr := os.Lstat(t.Path)
 	over := time.Now().After(t.Until) || errors.Is(dataErr, fs.ErrNotExist)
-	return t, errors.Is(err, fs.ErrNotExist) || (err == nil && over && s.erase(t.Volume, id) == nil)
+	if !over {
+		return t, false
+	}
+	return t, s.erase(t.Volume, id) == nil
 }
 
 func (s *Store) setTrashedSize(id string, size int64) error {

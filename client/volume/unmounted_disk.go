@@ -34,11 +34,15 @@ func expectMounted(dir, record string) error {
 		return err
 	}
 	h, err := inspectHost(nil)
-	known, _ := os.ReadFile(record) // missing at the first call
-	if err == nil && string(known) != h.mountOf(dir).point && os.MkdirAll(filepath.Dir(record), 0o711) == nil {
-		_ = atomicfile.Write(record, []byte(h.mountOf(dir).point)) // back up a full disk too
+	if err != nil {
+		return err
 	}
-	return err
+	known, _ := os.ReadFile(record) // missing at the first call
+	point := h.mountOf(dir).point
+	if string(known) != point && os.MkdirAll(filepath.Dir(record), 0o711) == nil {
+		_ = atomicfile.Write(record, []byte(point)) // A full disk must not prevent the backup.
+	}
+	return nil
 }
 
 func (s *Store) checkMounted(name, dir string) error {
@@ -48,11 +52,14 @@ func (s *Store) checkMounted(name, dir string) error {
 func checkMounted(dir, record string) error {
 	point, _ := os.ReadFile(record) // missing until the first expectMounted
 	h, err := inspectHost(nil)
-	if err == nil && within(dir, string(point)) && len(h.mountOf(dir).point) < len(point) {
+	if err != nil {
+		return err
+	}
+	if within(dir, string(point)) && len(h.mountOf(dir).point) < len(point) {
 		return fmt.Errorf("its file system is not mounted at %s: mount it, or delete %s if it is gone for good",
 			point, record)
 	}
-	return err
+	return nil
 }
 
 func checkNoMountsIn(dir string) error {
