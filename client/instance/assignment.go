@@ -46,15 +46,17 @@ func changesFor(assigned []model.Assignment, known func(api.ID) *State) []Change
 		add := func(do action, reason api.Reason) {
 			changes = append(changes, Change{do: do, Assignment: w, reason: reason})
 		}
+		live := a != nil && a.Stage != StageTerminal
+		if !live && w.Phase.Terminal() {
+			continue // The node and the servers agree that nothing runs.
+		}
 		switch {
-		case a == nil && w.Phase.Terminal():
 		case a == nil && w.Desired == api.DesiredStop:
 			add(actionRefuse, "")
 		case a == nil:
 			add(actionCreate, "")
-		case a.Stage == StageTerminal && !w.Phase.Terminal():
-			add(actionReport, "")
 		case a.Stage == StageTerminal:
+			add(actionReport, "")
 		case w.Phase.Terminal():
 			add(actionStop, reason.EndedElsewhere.New(w.Phase.String()))
 		case w.Desired == api.DesiredStop:
@@ -67,7 +69,8 @@ func changesFor(assigned []model.Assignment, known func(api.ID) *State) []Change
 		case w.Restarts > a.Status.Restarts && a.Stage != StageUnknown && a.Stage != StageCleanup:
 			add(actionRestart, "")
 		default:
-			if w.Version != a.Version || w.TokenIndex != a.TokenIndex || a.Driver == "" {
+			outdated := w.Version != a.Version || w.TokenIndex != a.TokenIndex
+			if outdated || a.Driver == "" {
 				add(actionUpdate, "")
 			}
 			if serversMissStatus(w, a) {

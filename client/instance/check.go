@@ -32,6 +32,11 @@ type Probed struct {
 	Failure string // "" if the check passed
 }
 
+// tracks reports whether the tracker belongs to the current instance and job version of a.
+func (t *healthTracker) tracks(a *State) bool {
+	return t.version == a.Version && t.restarts == a.Status.Restarts
+}
+
 // trackHealth keeps the health tracker in sync with the current instance and its checks. After an update, new checks
 // inherit the instance's current health status.
 func (a *State) trackHealth(p *Policy, now time.Time) {
@@ -39,12 +44,13 @@ func (a *State) trackHealth(p *Policy, now time.Time) {
 		a.health = nil
 		return
 	}
-	if t := a.health; t != nil && t.version == a.Version && t.restarts == a.Status.Restarts {
+	if a.health != nil && a.health.tracks(a) {
 		return
 	}
 	t := &healthTracker{version: a.Version, restarts: a.Status.Restarts, checks: make([]checkState, len(p.Checks))}
 	// An instance that is routed early has passed all its checks. It must keep its traffic when the agent restarts.
 	passedBefore := a.health == nil && a.Status.Routing == model.RoutingEarly
+	inRotation := a.Status.Health == api.HealthHealthy && a.Status.Routing != model.RoutingStandby
 	for i := range t.checks {
 		spread := p.Checks[i].Interval
 		if a.Status.Health == api.HealthUnknown {
@@ -55,8 +61,7 @@ func (a *State) trackHealth(p *Policy, now time.Time) {
 			t.checks[i].due = a.inspectionTime(p)
 		}
 		t.checks[i].routingOnly = p.Checks[i].RoutingOnly
-		if p.Checks[i].RoutingOnly && (a.Status.Routing == model.RoutingStandby ||
-			a.Status.Health != api.HealthHealthy) {
+		if p.Checks[i].RoutingOnly && !inRotation {
 			t.checks[i].health = api.HealthUnknown
 		}
 		if passedBefore {
@@ -72,7 +77,10 @@ func (a *State) trackHealth(p *Policy, now time.Time) {
 // probed records a probe result and schedules the next probe. It restarts the instance if the check has failed too many
 // times.
 func (a *State) probed(e Probed, p *Policy, now time.Time) {
-	if a.Stage != StageRunning || p == nil || a.health == nil || e.Key != a.Key() || e.Check >= len(p.Checks) {
+	if a.Stage != StageRunning || p == nil || a.health == nil {
+		return
+	}
+	if e.Key != a.Key() || e.Check >= len(p.Checks) {
 		return // the result is for a previous instance
 	}
 	if e.Version != a.health.version || a.health.version != a.Version {
@@ -92,8 +100,11 @@ func (a *State) probed(e Probed, p *Policy, now time.Time) {
 	starting := now.Before(time.UnixMilli(a.Status.StartedAt).Add(p.startPeriod(check, e.Failure)))
 	early := a.inFirstInterval(check, e.Began)
 	c.record(check, e.Failure, starting || early)
-	// Asking more often could release the dependents while a database only runs to set itself up.
-	starting = starting || (early && !p.HealthAwaited)
+	// Don't probe more often if other tasks wait for this one. They could otherwise start while a database only runs
+	// to set itself up.
+	if early && !p.HealthAwaited {
+		starting = true
+	}
 	c.began = e.Began
 
 	failing := func(c checkState) bool { return c.health != api.HealthHealthy && !c.routingOnly }
@@ -103,7 +114,8 @@ func (a *State) probed(e Probed, p *Policy, now time.Time) {
 		t.passingSince = now
 	}
 	c.due = a.nextProbe(p, check, c, e.Began, starting, now)
-	if check.RestartAfter > 0 && c.failed >= check.RestartAfter && a.Outage == OutageNone {
+	failedTooOften := check.RestartAfter > 0 && c.failed >= check.RestartAfter
+	if failedTooOften && a.Outage == OutageNone {
 		a.setStatus(func(s *model.AllocationStatus) { s.Failure = model.FailureCheck })
 		a.replace(p, reason.CheckRestart.New(check.Name, c.failed, c.output), now)
 	}
@@ -138,9 +150,14 @@ func (c *checkState) record(check *api.Check, failure string, starting bool) {
 	}
 }
 
+// tracksChecksOf reports whether there is a health tracker with one entry for each of the policy's checks.
+func (a *State) tracksChecksOf(p *Policy) bool {
+	return a.health != nil && len(a.health.checks) == len(p.Checks)
+}
+
 // CheckStatuses returns the status of the current instance's checks, as shown to users.
 func (a *State) CheckStatuses(p *Policy) []api.CheckStatus {
-	if a.health == nil || p == nil || len(a.health.checks) != len(p.Checks) {
+	if p == nil || !a.tracksChecksOf(p) {
 		return nil
 	}
 	all := make([]api.CheckStatus, len(p.Checks))
@@ -185,14 +202,15 @@ func (a *State) dueChecks(p *Policy, now time.Time) (due []int, wake time.Time) 
 		if end := a.reloadEnd(p); c.began.Before(end) { // Probe early so that the update isn't delayed.
 			at = api.Earliest(at, end)
 		}
-		switch {
-		case c.inFlight:
-		case now.Before(at):
-			wake = api.Earliest(wake, at)
-		default:
-			c.inFlight = true
-			due = append(due, i)
+		if c.inFlight {
+			continue
 		}
+		if now.Before(at) {
+			wake = api.Earliest(wake, at)
+			continue
+		}
+		c.inFlight = true
+		due = append(due, i)
 	}
 	if len(due) > 0 {
 		a.health = &t

@@ -30,7 +30,9 @@ func (a *State) checkDeadlines(p *Policy, now time.Time) {
 // maxRunDeadline returns when the instance's max_run_duration (or a hook's timeout) expires, or zero if there is no
 // limit.
 func (a *State) maxRunDeadline(p *Policy) time.Time {
-	if a.Stage != StageRunning || p == nil || p.MaxRun <= 0 || a.Status.StartedAt == 0 {
+	running := a.Stage == StageRunning && a.Status.StartedAt != 0
+	limited := p != nil && p.MaxRun > 0
+	if !running || !limited {
 		return time.Time{}
 	}
 	return time.UnixMilli(a.Status.StartedAt).Add(p.MaxRun)
@@ -44,7 +46,8 @@ func (a *State) stopOverdue(p *Policy, now time.Time) {
 		why = reason.HookTimeout.New(rounded(p.MaxRun))
 	}
 	a.setStatus(func(s *model.AllocationStatus) { s.Failure = model.FailureTimeout })
-	if p.RunsOnce || p.Restart.Mode != api.RestartFail || p.Restart == api.DefaultBatchRestart() {
+	hasOwnAttemptLimit := p.Restart.Mode == api.RestartFail && p.Restart != api.DefaultBatchRestart()
+	if p.RunsOnce || !hasOwnAttemptLimit {
 		a.stopFailed(why)
 		return
 	}
@@ -54,7 +57,8 @@ func (a *State) stopOverdue(p *Policy, now time.Time) {
 // DisconnectDeadline returns when the allocation has to stop if the node stays disconnected. It returns zero if the
 // allocation may keep running.
 func (a *State) DisconnectDeadline(p *Policy) time.Time {
-	if p == nil || p.StopDisconnected <= 0 || a.Disconnected.IsZero() {
+	stopsIfDisconnected := p != nil && p.StopDisconnected > 0
+	if !stopsIfDisconnected || a.Disconnected.IsZero() {
 		return time.Time{}
 	}
 	switch a.Stage {

@@ -29,7 +29,9 @@ func (a *State) afterExit(x driver.Exit, p *Policy, now time.Time) {
 		a.recordKill(cause.New(), now)
 		why = reason.Without(why, cause)
 	}
-	if succeeded(x) && (p.Batch || p.MayComplete) && !x.Interrupted {
+	finishedWork := succeeded(x) && !x.Interrupted
+	mayComplete := p.Batch || p.MayComplete
+	if finishedWork && mayComplete {
 		a.finish(api.PhaseComplete, why)
 		return
 	}
@@ -47,13 +49,13 @@ func succeeded(x driver.Exit) bool { return x.Code == 0 && x.Signal == 0 && !x.O
 func (a *State) afterFailure(x driver.Exit, why api.Reason, p *Policy, now time.Time) {
 	final := p.Restart.Condition == api.RestartNever && x.Code >= 0 // Without an exit code, the instance was lost.
 	if succeeded(x) {
-		switch {
-		case x.Interrupted:
-		case p.Restart.Condition != "":
-			final = true
-			why = reason.Join(why, reason.RoutedExit.New())
-		default:
-			why = reason.Join(why, reason.ServiceExit.New())
+		if !x.Interrupted {
+			if p.Restart.Condition != "" {
+				final = true
+				why = reason.Join(why, reason.RoutedExit.New())
+			} else {
+				why = reason.Join(why, reason.ServiceExit.New())
+			}
 		}
 		a.setStatus(func(s *model.AllocationStatus) { s.Failure = model.FailureExit })
 	}
@@ -73,7 +75,9 @@ func (a *State) afterFailure(x driver.Exit, why api.Reason, p *Policy, now time.
 // reboot, a node starts all instances at once, without regard to their dependencies.
 func (a *State) mayHaveStartedTooEarly(p *Policy, uptime time.Duration) bool {
 	const maxTries = 7 // about two minutes with the default delays
-	return a.Resumed > 0 && a.Status.Restarts < a.Resumed+maxTries && p.HasDependencies && uptime < shortRun
+	recentlyResumed := a.Resumed > 0 && a.Status.Restarts < a.Resumed+maxTries
+	crashedAtOnce := uptime < shortRun
+	return recentlyResumed && p.HasDependencies && crashedAtOnce
 }
 
 // outsideCause returns what the machine has done to end the instance, or "".
@@ -94,14 +98,15 @@ func exitReason(x driver.Exit, memory int64) api.Reason {
 		return TextReason(reason.Driver, x.Message)
 	}
 	exit := reason.Exit.New(x.Code, x.Signal)
-	switch {
-	case !x.OOM:
-	case x.Signal != int(syscall.SIGKILL): // the kernel killed a child process, but the program exited by itself
-		exit = reason.Join(exit, ChildKillReason(memory, x.NodeRanOut))
-	case x.NodeRanOut:
-		exit = reason.Join(exit, reason.NodeMemory.New())
-	default:
-		exit = reason.OutOfMemory.New(memory)
+	if x.OOM {
+		switch {
+		case x.Signal != int(syscall.SIGKILL): // the kernel killed a child process, but the program exited by itself
+			exit = reason.Join(exit, ChildKillReason(memory, x.NodeRanOut))
+		case x.NodeRanOut:
+			exit = reason.Join(exit, reason.NodeMemory.New())
+		default:
+			exit = reason.OutOfMemory.New(memory)
+		}
 	}
 	if x.Interrupted {
 		// The instance must have been stopped externally, since exitReason is not called when Cube stops an instance.

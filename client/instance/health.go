@@ -58,7 +58,10 @@ func (a *State) sidecarsRunningSince(p *Policy) (since time.Time, ok bool) {
 			continue
 		}
 		h := a.Hook(p.Hooks[i].Name, a.Status.Restarts)
-		if h == nil || (h.Stage != StageRunning && !(h.Ended() && h.Status.Phase == api.PhaseComplete)) {
+		if h == nil {
+			return time.Time{}, false
+		}
+		if h.Stage != StageRunning && !h.completed() {
 			return time.Time{}, false
 		}
 		if at := time.UnixMilli(h.Status.StartedAt); at.After(since) {
@@ -86,21 +89,27 @@ func (a *State) updateHealth(event Event, p *Policy, now time.Time) {
 	}
 	_, probed := event.(Probed)
 	at := a.healthyAt(p)
-	if a.Status.Health != api.HealthHealthy && !at.IsZero() && !now.Before(at) && (probed || len(p.Checks) == 0) {
+	waitedLongEnough := !at.IsZero() && !now.Before(at)
+	confirmed := probed || len(p.Checks) == 0
+	if a.Status.Health != api.HealthHealthy && waitedLongEnough && confirmed {
 		a.setHealth(p, api.HealthHealthy, "")
 		return
 	}
 	if a.routing(p, a.Status.Health) != a.Status.Routing {
 		a.setHealth(p, a.Status.Health, a.Status.Message)
 	}
-	if a.Status.Health == api.HealthUnknown && failure != "" && !a.isOrdinaryStart(p, failure, now) {
+	failsWhileUnknown := a.Status.Health == api.HealthUnknown && failure != ""
+	if failsWhileUnknown && !a.isOrdinaryStart(p, failure, now) {
 		a.reportCheckOutput(failure, now)
 	}
 }
 
 // reportCheckOutput copies a check's failure to the status, at most once per outputInterval.
 func (a *State) reportCheckOutput(failure api.Reason, now time.Time) {
-	if a.health != nil && failure != a.Status.Message && now.Sub(a.health.reported) >= outputInterval {
+	if a.health == nil || failure == a.Status.Message {
+		return
+	}
+	if now.Sub(a.health.reported) >= outputInterval {
 		t := *a.health
 		t.reported = now
 		a.health = &t
@@ -115,7 +124,7 @@ func (a *State) findFailure(p *Policy) (critical bool, failure api.Reason) {
 	if failure := a.sidecarFailure(); failure != "" {
 		return true, failure
 	}
-	if a.health == nil || len(a.health.checks) != len(p.Checks) {
+	if !a.tracksChecksOf(p) {
 		return false, ""
 	}
 	for i, c := range a.health.checks {
@@ -123,7 +132,9 @@ func (a *State) findFailure(p *Policy) (critical bool, failure api.Reason) {
 			continue
 		}
 		failed := c.health == api.HealthUnhealthy
-		if c.health != api.HealthHealthy && c.output != "" && (failure == "" || (failed && !critical)) {
+		hasFailure := c.health != api.HealthHealthy && c.output != ""
+		firstCritical := failed && !critical
+		if hasFailure && (failure == "" || firstCritical) {
 			failure = reason.Check.New(p.Checks[i].Name, c.output)
 		}
 		critical = critical || failed
@@ -136,8 +147,11 @@ func (a *State) findFailure(p *Policy) (critical bool, failure api.Reason) {
 func (a *State) sidecarFailure() api.Reason {
 	for i := range a.Hooks {
 		h := &a.Hooks[i]
-		down := h.Stage != StageRunning && h.Status.Restarts > 0 && h.Status.Phase != api.PhaseComplete
-		if h.Kind == api.KindSidecar && a.currentHook(h) && down {
+		if h.Kind != api.KindSidecar || !a.currentHook(h) {
+			continue
+		}
+		down := h.Stage != StageRunning && h.Status.Phase != api.PhaseComplete
+		if down && h.Status.Restarts > 0 {
 			return h.HookReason(h.Status.Message)
 		}
 	}
@@ -180,15 +194,18 @@ func (a *State) routing(p *Policy, health api.HealthStatus) model.RoutingState {
 	if len(p.Checks) == 0 {
 		return model.RoutingByHealth
 	}
-	if a.health == nil || len(a.health.checks) != len(p.Checks) || a.health.version != a.Version {
+	if !a.tracksChecksOf(p) || a.health.version != a.Version {
 		return a.Status.Routing // the checks are about to start, with this state
 	}
 	_, passing := a.sidecarsRunningSince(p)
 	for i, c := range a.health.checks {
-		if p.Checks[i].RoutingOnly && c.health != api.HealthHealthy && health != api.HealthUnknown {
+		withholdsTraffic := p.Checks[i].RoutingOnly && c.health != api.HealthHealthy
+		if withholdsTraffic && health != api.HealthUnknown {
 			return model.RoutingStandby
 		}
-		passing = passing && c.health == api.HealthHealthy && c.output == ""
+		if c.health != api.HealthHealthy || c.output != "" {
+			passing = false
+		}
 	}
 	if passing && health == api.HealthUnknown && p.RoutesEarly {
 		return model.RoutingEarly

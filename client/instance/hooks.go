@@ -73,6 +73,12 @@ func (a *State) currentHook(h *State) bool { return h.Of == a.Status.Restarts }
 // Ended reports whether the allocation or hook has terminated and will not be restarted.
 func (a *State) Ended() bool { return a.Stage == StageTerminal }
 
+// completed reports whether the hook has ended with the phase "complete".
+func (a *State) completed() bool { return a.Ended() && a.Status.Phase == api.PhaseComplete }
+
+// usesHooks reports whether the allocation's state or its policy shows any sidecars or hooks.
+func (a *State) usesHooks(p *Policy) bool { return a.HasHooks || len(a.Hooks) > 0 || p.hasHooks() }
+
 // isRemoved reports whether the hook is terminal and all of its instances have been removed.
 func (a *State) isRemoved() bool { return a.Ended() && len(a.Old) == 0 && a.Busy == OpNone }
 
@@ -85,7 +91,7 @@ func (a *State) IsCleanedUp() bool {
 // syncHooks determines which hooks to start or stop and propagates hook failures to the allocation. It performs no I/O.
 // It runs after every change to the allocation. New poststop hooks are only started if mayStart is true.
 func (a *State) syncHooks(p *Policy, now time.Time, mayStart bool) {
-	if a.Part != "" || (!a.HasHooks && len(a.Hooks) == 0 && !p.hasHooks()) {
+	if a.Part != "" || !a.usesHooks(p) {
 		return
 	}
 	a.HasHooks = a.HasHooks || p.hasHooks()
@@ -108,7 +114,9 @@ func (a *State) syncHooks(p *Policy, now time.Time, mayStart bool) {
 // mustKeepHook reports whether a finished hook's container must be kept. A prestart container is kept until the main
 // instance starts, so that a restarted agent can tell that the hook has already run.
 func (a *State) mustKeepHook(h *State) bool {
-	return h.Kind == api.KindPrestart && a.currentHook(h) && (a.Stage == StagePending || a.Stage == StageStarting)
+	currentPrestart := h.Kind == api.KindPrestart && a.currentHook(h)
+	beforeStart := a.Stage == StagePending || a.Stage == StageStarting
+	return currentPrestart && beforeStart
 }
 
 // reportHookProgress updates the status to show which hook the allocation is waiting for.
@@ -150,7 +158,11 @@ func sameHooks(a, b []State) bool {
 // stopHooks stops the hooks that should no longer run.
 func (a *State) stopHooks(now time.Time, mayStart bool) {
 	for i := range a.Hooks {
-		if h := &a.Hooks[i]; !h.Ended() && h.StopReason == "" && !a.mayRunHook(h, mayStart) {
+		h := &a.Hooks[i]
+		if h.Ended() || h.StopReason != "" {
+			continue
+		}
+		if !a.mayRunHook(h, mayStart) {
 			h.step(Stop{Reason: reason.HookStopped.New()}, nil, now)
 		}
 	}
@@ -239,7 +251,7 @@ func (a *State) previousRunEnded() bool {
 
 // waitsForHooks reports whether the main instance is blocked on prestart hooks or on hooks from previous runs.
 func (a *State) waitsForHooks(p *Policy) bool {
-	if !a.HasHooks && len(a.Hooks) == 0 && !p.hasHooks() {
+	if !a.usesHooks(p) {
 		return false
 	}
 	if p == nil || !a.previousRunEnded() {
@@ -249,8 +261,7 @@ func (a *State) waitsForHooks(p *Policy) bool {
 		if p.Hooks[i].Kind != api.KindPrestart {
 			continue
 		}
-		if h := a.Hook(p.Hooks[i].Name, a.Status.Restarts); h == nil || !h.Ended() ||
-			h.Status.Phase != api.PhaseComplete {
+		if h := a.Hook(p.Hooks[i].Name, a.Status.Restarts); h == nil || !h.completed() {
 			return true
 		}
 	}
@@ -264,7 +275,8 @@ func (a *State) applyHookFailures(p *Policy, now time.Time) {
 	}
 	for i := range a.Hooks {
 		h := &a.Hooks[i]
-		if !a.currentHook(h) || !h.Ended() || h.StopReason != "" || h.Status.Phase != api.PhaseFailed {
+		failedByItself := h.Ended() && h.Status.Phase == api.PhaseFailed && h.StopReason == ""
+		if !a.currentHook(h) || !failedByItself {
 			continue
 		}
 		reason := h.HookReason(h.Status.Message)

@@ -74,7 +74,10 @@ func (a *State) setEngineDown(down bool) {
 }
 
 func (a *State) mayAnswer() bool {
-	return a.HasInstance() && a.StopReason == "" && (a.Stage == StageRunning || a.Stage == StageUnknown)
+	if !a.HasInstance() || a.StopReason != "" {
+		return false
+	}
+	return a.Stage == StageRunning || a.Stage == StageUnknown
 }
 
 func (a *State) setOutage(o Outage) {
@@ -112,11 +115,13 @@ func (a *State) Report() model.AllocationStatus {
 }
 
 func (e Sighted) apply(a *State, _ *Policy, _ time.Time) {
-	switch {
-	case a.Outage == OutageNone || e.Handle != a.Instance || !a.mayAnswer():
-	case e.Alive:
+	stale := a.Outage == OutageNone || e.Handle != a.Instance
+	if stale || !a.mayAnswer() {
+		return
+	}
+	if e.Alive {
 		a.setOutage(OutageAnswering)
-	default:
+	} else {
 		a.setOutage(OutageSilent)
 	}
 }
@@ -125,14 +130,17 @@ func (e Sighted) apply(a *State, _ *Policy, _ time.Time) {
 func (e EngineBack) apply(a *State, p *Policy, now time.Time) {
 	a.stepHooks(e, p, now)
 	i := slices.IndexFunc(e.Found, func(in driver.Instance) bool { return in.Handle.Key == a.Key() })
-	switch {
-	case i >= 0 && a.Ended() && !slices.Contains(a.Old, e.Found[i].Handle):
+	listed := i >= 0
+	if listed && a.Ended() && !slices.Contains(a.Old, e.Found[i].Handle) {
 		a.Old = append(slices.Clip(a.Old), e.Found[i].Handle) // The engine has finished a start that had timed out.
-	case a.Stage != StageRunning:
-	case i >= 0 && e.Found[i].Exit != nil:
-		a.exited(Exited{Key: a.Key(), Exit: *e.Found[i].Exit}, p, now)
-	case i < 0 && a.Status.StartedAt < e.At.UnixMilli():
-		a.afterExit(goneExit(now), p, now)
+	}
+	if a.Stage == StageRunning {
+		switch {
+		case listed && e.Found[i].Exit != nil:
+			a.exited(Exited{Key: a.Key(), Exit: *e.Found[i].Exit}, p, now)
+		case !listed && a.Status.StartedAt < e.At.UnixMilli():
+			a.afterExit(goneExit(now), p, now)
+		}
 	}
 	a.RemoveAt = time.Time{}
 	a.Failures = 0
@@ -194,7 +202,8 @@ func (e CannotStart) apply(a *State, p *Policy, now time.Time) {
 		return
 	}
 	handedBack := a.Stage == StageCleanup && a.Status.Failure == model.FailureEngine
-	if m.Kind == api.KindPoststop && (p.MayOverlap() || handedBack) { // It would keep the allocation from ending.
+	mayBeSkipped := p.MayOverlap() || handedBack
+	if m.Kind == api.KindPoststop && mayBeSkipped { // It would keep the allocation from ending.
 		a.stepHook(HookEvent{Ref: e.Ref, Event: Stop{Reason: e.Reason}}, p, now)
 		return
 	}
@@ -215,8 +224,15 @@ func (e CannotStart) apply(a *State, p *Policy, now time.Time) {
 // OnOldAddress reports whether the instance must restart to be reachable at the node's address. A one-off job is left
 // alone, because it must not run twice.
 func (a *State) OnOldAddress(p *Policy, address string) bool {
-	return len(a.Ports) > 0 && a.Address != "" && a.Address != address && p != nil && !p.RunsOnce &&
-		(a.Stage == StageRunning || a.Stage == StagePending)
+	if len(a.Ports) == 0 {
+		return false
+	}
+	if p == nil || p.RunsOnce {
+		return false
+	}
+	addressChanged := a.Address != "" && a.Address != address
+	active := a.Stage == StageRunning || a.Stage == StagePending
+	return addressChanged && active
 }
 
 func (e AddressChanged) apply(a *State, _ *Policy, _ time.Time) {

@@ -55,7 +55,8 @@ func NewPolicy(j *api.Job, t *api.Task, moved bool) *Policy {
 		needsServer: needsServer(j, t), Exclusive: writesTo(t.Mounts()) || !t.Disconnect.IsZero() || j.OneOff != nil,
 	}
 	// The extra status update is only worth its Raft write if there may be no other instance to take the traffic.
-	p.RoutesEarly = j.Type == api.JobService && len(t.Ports) > 0 && (t.Count == 1 || t.HasStandbys())
+	servesTraffic := j.Type == api.JobService && len(t.Ports) > 0
+	p.RoutesEarly = servesTraffic && (t.Count == 1 || t.HasStandbys())
 	if moved {
 		p.MinHealthy, _ = t.MigrateTimes()
 	}
@@ -133,15 +134,15 @@ func (p *Policy) Hook(name string) *Policy {
 	}
 	for i := range p.Hooks {
 		h := &p.Hooks[i]
-		switch {
-		case h.Name != name:
-		case h.Kind == api.KindSidecar:
+		if h.Name != name {
+			continue
+		}
+		if h.Kind == api.KindSidecar {
 			restart := p.Restart
 			restart.Condition = "" // A sidecar runs for as long as the main container does.
 			return &Policy{Restart: restart, Batch: p.Batch, Memory: h.Resources.MemoryLimit()}
-		default:
-			return &Policy{RunsOnce: true, Batch: true, Memory: h.Resources.MemoryLimit(), MaxRun: h.Timeout}
 		}
+		return &Policy{RunsOnce: true, Batch: true, Memory: h.Resources.MemoryLimit(), MaxRun: h.Timeout}
 	}
 	return &Policy{RunsOnce: true, Batch: true} // the hook is from an older job version and just needs to be stopped
 }

@@ -58,7 +58,10 @@ func (a *State) adopt(id api.ID, found []driver.Instance, p *Policy, now time.Ti
 	var latest *driver.Instance
 	for i := range found {
 		in := &found[i]
-		if (!known || a.matches(in)) && (latest == nil || in.Handle.Key.Restarts > latest.Handle.Key.Restarts) {
+		if known && !a.matches(in) {
+			continue
+		}
+		if latest == nil || in.Handle.Key.Restarts > latest.Handle.Key.Restarts {
 			latest = in
 		}
 	}
@@ -88,7 +91,9 @@ func (a *State) matches(in *driver.Instance) bool {
 	if a.Stage != StageUnknown || in.Handle.Key.Restarts < a.Status.Restarts {
 		return false
 	}
-	return in.Job == a.Job && in.Task == a.Task && (in.Version == a.StartedVersion || in.Version == a.Version)
+	sameTask := in.Job == a.Job && in.Task == a.Task
+	knownVersion := in.Version == a.StartedVersion || in.Version == a.Version
+	return sameTask && knownVersion
 }
 
 // adoptInstance makes an existing instance the current one.
@@ -101,7 +106,8 @@ func (a *State) adoptInstance(in *driver.Instance, p *Policy, now time.Time) {
 	a.Instance, a.StartedVersion = in.Handle, in.Version
 	// An earlier agent may have found it unstarted.
 	a.Old = slices.DeleteFunc(slices.Clone(a.Old), func(h driver.Handle) bool { return h == in.Handle })
-	if in.Unstarted && p != nil && (!p.RunsOnce || a.Part != "") {
+	mayStartAgain := p != nil && (!p.RunsOnce || a.Part != "") // A one-off job must not run twice.
+	if in.Unstarted && mayStartAgain {
 		// The engine may still finish this start, so the next attempt waits for the removal. It is no restart.
 		a.retire()
 		a.Stage, a.Replacing = StagePending, true

@@ -44,8 +44,9 @@ func (a *State) updateReload(p *Policy, now time.Time) {
 	if a.health != nil {
 		checks = a.health.checks
 	}
-	if a.Stage != StageRunning || a.Status.Health == api.HealthUnhealthy ||
-		slices.ContainsFunc(checks, func(c checkState) bool { return c.output != "" && !c.routingOnly }) {
+	down := a.Stage != StageRunning || a.Status.Health == api.HealthUnhealthy
+	failedLastProbe := func(c checkState) bool { return c.output != "" && !c.routingOnly }
+	if down || slices.ContainsFunc(checks, failedLastProbe) {
 		a.reload.since = time.Time{}
 		return
 	}

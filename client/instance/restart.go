@@ -84,7 +84,8 @@ func nextRestart(
 	if uptime >= p.Interval {
 		t = restartTracker{}
 	}
-	if t.Since.IsZero() || now.Before(t.Since) || now.Sub(t.Since) >= p.Interval {
+	outsideInterval := now.Before(t.Since) || now.Sub(t.Since) >= p.Interval
+	if t.Since.IsZero() || outsideInterval {
 		t.Since, t.Used = now, 0
 	}
 	longest := max(p.Delay, p.MaxDelay)

@@ -14,23 +14,27 @@ import (
 type ShuttingDown struct{}
 
 func (ShuttingDown) apply(a *State, p *Policy, now time.Time) {
-	switch {
-	case a.Stage == StagePending && a.runsPrestart():
+	if a.Stage == StagePending && a.runsPrestart() {
 		a.restartExcused(reason.NodeStopping.New(), time.Time{})
 		a.recordKill(reason.NodeShutdown.New(), now)
-	case a.Stage != StageRunning:
-	case p != nil && p.RunsOnce: // A one-off job must not run twice.
+		return
+	}
+	if a.Stage != StageRunning {
+		return
+	}
+	if p != nil && p.RunsOnce { // A one-off job must not run twice.
 		a.setStatus(func(s *model.AllocationStatus) { s.Failure = model.FailureExit })
 		a.stopFailed(reason.NodeShutdown.New())
-	default:
-		delay := p.shutdownDelay()
-		if p != nil && p.Drain > 0 && a.WasHealthy {
-			delay = max(delay, rotationDelay)
-		}
-		a.RemoveAt = now.Add(delay)
-		a.restartRunning(reason.NodeStopping.New())
-		a.recordKill(reason.NodeShutdown.New(), now) // The servers may not hear of it before the next run.
+		return
 	}
+	delay := p.shutdownDelay()
+	drains := p != nil && p.Drain > 0
+	if drains && a.WasHealthy {
+		delay = max(delay, rotationDelay)
+	}
+	a.RemoveAt = now.Add(delay)
+	a.restartRunning(reason.NodeStopping.New())
+	a.recordKill(reason.NodeShutdown.New(), now) // The servers may not hear of it before the next run.
 }
 
 func (a *State) runsPrestart() bool {
@@ -42,7 +46,8 @@ func (a *State) runsPrestart() bool {
 // MayHaveProcesses reports whether one of the allocation's containers may be running, or a poststop hook is to come.
 func (a *Allocation) MayHaveProcesses() bool {
 	active := func(s State) bool {
-		return (s.Stage != StageExited && s.HasInstance()) || s.waitsForOld() || s.Stage == StageCleanup
+		mayBeRunning := s.Stage != StageExited && s.HasInstance()
+		return mayBeRunning || s.waitsForOld() || s.Stage == StageCleanup
 	}
 	return active(a.s) || slices.ContainsFunc(a.s.Hooks, active)
 }

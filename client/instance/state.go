@@ -197,7 +197,8 @@ func (a *State) setStatus(change func(*model.AllocationStatus)) {
 	s.Health = model.HealthOf(s.Phase, s.Health)
 	s.Routing = model.RoutingOf(s.Phase, s.Routing)
 	sameRun := s.Phase == api.PhaseRunning && s.Restarts == old.Restarts
-	a.WasHealthy = s.Health == api.HealthHealthy || (a.WasHealthy && sameRun)
+	healthyEarlier := a.WasHealthy && sameRun
+	a.WasHealthy = s.Health == api.HealthHealthy || healthyEarlier
 	if *s != old {
 		s.Seq++
 	}

@@ -143,7 +143,8 @@ func (a *State) stopAfter(delay time.Duration, why api.Reason, now time.Time) {
 
 // mayDelayStop reports whether the instance is running and has not been told to stop before.
 func (a *State) mayDelayStop() bool {
-	runs := a.Stage == StageRunning || (a.Stage == StageUnknown && a.Status.Phase == api.PhaseRunning)
+	ranBeforeAgentRestart := a.Stage == StageUnknown && a.Status.Phase == api.PhaseRunning
+	runs := a.Stage == StageRunning || ranBeforeAgentRestart
 	return runs && a.StopReason == ""
 }
 
@@ -178,7 +179,9 @@ func (a *State) stopGracefully(p *Policy, why api.Reason, now time.Time) {
 	if a.Status.Health == api.HealthUnhealthy {
 		delay = 0
 	}
-	if p == nil || p.Drain <= delay || !a.WasHealthy || !a.mayDelayStop() {
+	drainOutlastsDelay := p != nil && p.Drain > delay
+	mayHaveConnections := a.WasHealthy && a.mayDelayStop()
+	if !drainOutlastsDelay || !mayHaveConnections {
 		a.stopAfter(delay, why, now)
 		return
 	}
@@ -194,7 +197,10 @@ func (a *State) stopGracefully(p *Policy, why api.Reason, now time.Time) {
 
 // Draining reports whether the instance is waiting for its connections to close.
 func (a *State) Draining(now time.Time) bool {
-	return a.Stage == StageStopping && !a.CountAt.IsZero() && a.Due.Equal(a.StopAt) && now.Before(a.StopAt)
+	if a.Stage != StageStopping || a.CountAt.IsZero() {
+		return false
+	}
+	return a.Due.Equal(a.StopAt) && now.Before(a.StopAt)
 }
 
 // counted handles the result of a connection count. If the connections can't be counted, the instance waits until its
@@ -202,12 +208,13 @@ func (a *State) Draining(now time.Time) bool {
 func (a *State) counted(e Counted, now time.Time) {
 	a.Counting = false
 	a.CountAt = now.Add(countInterval)
-	switch {
-	case !a.Draining(now) || e.Err != nil:
-	case e.Open == 0:
+	if !a.Draining(now) || e.Err != nil {
+		return
+	}
+	if e.Open == 0 {
 		a.setStatus(func(s *model.AllocationStatus) { s.Message = reason.LeavingRotation.New() })
 		a.stopNow(a.StopReason)
-	default:
-		a.setStatus(func(s *model.AllocationStatus) { s.Message = reason.ConnectionsLeft.New(e.Open) })
+		return
 	}
+	a.setStatus(func(s *model.AllocationStatus) { s.Message = reason.ConnectionsLeft.New(e.Open) })
 }

@@ -24,8 +24,8 @@ type slotVersion struct {
 	version   uint64
 }
 
-// blame decides whether a failed start is the machine's fault. It goes by what was known before the start, so that an
-// image that fills every disk doesn't wander.
+// blame decides whether a failed start is the machine's fault. It only uses what was known before the start.
+// Otherwise, an image that fills every disk would move from node to node forever.
 type blame struct {
 	slot   slotVersion
 	driver api.DriverInfo
@@ -86,7 +86,11 @@ func (r *Loop) afterStart(t *turn, result instance.Event, b blame) {
 		r.tooLarge[b.slot] = true
 		atOnce = true
 	}
-	if m := r.find(t.ref); m != nil && (atOnce || m.Refusals() >= maxRefusals) {
+	m := r.find(t.ref)
+	if m == nil {
+		return
+	}
+	if atOnce || m.Refusals() >= maxRefusals {
 		r.Step(r.allocs[t.ref.ID], instance.CannotStart{Ref: t.ref, Reason: reason.StartFailed.New(failure.Err)})
 	}
 }

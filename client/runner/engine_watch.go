@@ -146,7 +146,9 @@ func (r *Loop) advanceOutage(a *instance.Allocation, now time.Time) {
 	if a.Outage() == instance.OutageNone || !a.HasInstance() {
 		return
 	}
-	if d := r.drivers[a.Driver()]; d != nil && d.engine != nil && !now.Before(a.SightAt()) {
+	d := r.drivers[a.Driver()]
+	hasEngine := d != nil && d.engine != nil
+	if hasEngine && !now.Before(a.SightAt()) {
 		note(a, instance.Sighting{Next: now.Add(outageInterval)})
 		handle, ports := a.Instance(), a.Ports()
 		r.Go(func(r *Handle) {

@@ -72,7 +72,10 @@ func (g *Gate[T]) Enqueue(job string, request T) {
 func (g *Gate[T]) Dequeue() (request T, ok bool) {
 	var best *gateShare[T]
 	for _, s := range g.shares {
-		if len(s.queue) > 0 && g.hasRoom(s) && (best == nil || s.inFlight < best.inFlight) {
+		if len(s.queue) == 0 || !g.hasRoom(s) {
+			continue
+		}
+		if best == nil || s.inFlight < best.inFlight {
 			best = s
 		}
 	}

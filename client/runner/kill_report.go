@@ -60,11 +60,19 @@ func (r *Loop) survivedOOM(ref instance.Ref, nodeRanOut bool) {
 	r.reportKill(ref, instance.ChildKillReason(limit, nodeRanOut))
 }
 
+// isActive reports whether key names the current instance of a container that is starting or running.
+func (r *Loop) isActive(key driver.Key) bool {
+	a := r.find(instance.RefOf(key))
+	if a == nil || a.Key() != key {
+		return false
+	}
+	return a.Stage() == instance.StageStarting || a.Stage() == instance.StageRunning
+}
+
 // exited handles an exit that a driver has reported, possibly not for the first time.
 func (r *Loop) exited(key driver.Key, x driver.Exit) {
 	ref := instance.RefOf(key)
-	if a := r.find(ref); x.OOM && a != nil && a.Key() == key &&
-		(a.Stage() == instance.StageStarting || a.Stage() == instance.StageRunning) {
+	if x.OOM && r.isActive(key) {
 		r.outOfMemory(ref)
 	}
 	r.Send(ref, instance.Exited{Key: key, Exit: x})

@@ -83,7 +83,7 @@ func (r *Loop) run(ctx context.Context) {
 	for {
 		r.advanceAll()
 		r.flush()
-		if r.closing && (!r.cfg.Dev || r.idle()) {
+		if r.closing && !r.awaitsCleanup() {
 			return
 		}
 		timer.Reset(r.timers.wait(time.Now()))
@@ -131,13 +131,13 @@ func note(a *instance.Allocation, record instance.Event) { instance.Step(a, reco
 // Send applies an event to an allocation or to one of its hooks. Events for removed allocations are ignored.
 func (r *Loop) Send(to instance.Ref, event instance.Event) {
 	a := r.allocs[to.ID]
-	switch {
-	case a == nil:
-	case to.Part == "":
-		r.Step(a, event)
-	default:
-		r.Step(a, instance.HookEvent{Ref: to, Event: event})
+	if a == nil {
+		return
 	}
+	if to.Part != "" {
+		event = instance.HookEvent{Ref: to, Event: event}
+	}
+	r.Step(a, event)
 }
 
 // find returns the allocation or hook identified by ref, or nil if it no longer exists. A hook is a copy, which is
@@ -159,8 +159,10 @@ func (r *Loop) changed(a *instance.Allocation, seq uint64) {
 // changedAt is like changed, for callers that already have the policy and the time.
 func (r *Loop) changedAt(a *instance.Allocation, seq uint64, p *instance.Policy, now time.Time) {
 	instance.Step(a, instance.SyncHooks{MayStart: !r.closing}, p, now)
-	if d := r.drivers[a.Driver()]; d == nil || d.listed || d.down.Load() || a.Ended() { // otherwise not known yet
-		down := d != nil && d.down.Load()
+	d := r.drivers[a.Driver()]
+	down := d != nil && d.down.Load()
+	engineStateKnown := d == nil || d.listed || down
+	if engineStateKnown || a.Ended() {
 		note(a, instance.EngineSeen{Down: down, DiskStalled: down && d.diskStalled})
 	}
 	if a.Status().Seq != seq {
@@ -219,6 +221,9 @@ func (r *Loop) close() time.Duration {
 	}
 	return longest + margin
 }
+
+// awaitsCleanup reports whether a closing runner still has instances to stop or remove. Only Config.Dev asks for that.
+func (r *Loop) awaitsCleanup() bool { return r.cfg.Dev && !r.idle() }
 
 // idle reports whether all instances have terminated and been removed.
 func (r *Loop) idle() bool {

@@ -62,7 +62,8 @@ func (r *Loop) UseDrivers(list []driver.Driver, clusterID string, listed func())
 		return cmp.Compare(a.Status().FinishedAt, b.Status().FinishedAt)
 	})
 	for _, a := range all {
-		if a.Driver() != "" && r.drivers[a.Driver()] == nil && a.AwaitsDriver() {
+		driverDisabled := a.Driver() != "" && r.drivers[a.Driver()] == nil
+		if driverDisabled && a.AwaitsDriver() {
 			seq := a.Status().Seq
 			note(a, instance.Abandoned{Reason: reason.DriverDisabled.New(a.Driver())})
 			r.cfg.Log.Error(

@@ -57,7 +57,10 @@ func (r *Handle) Waiting(ctx context.Context) []string {
 }
 
 func (r *Loop) awaitsRegistration(a *instance.Allocation) bool {
-	return !r.registered && !r.refused && (a.Stage() == instance.StagePending || a.Stage() == instance.StageExited)
+	if r.registered || r.refused {
+		return false
+	}
+	return a.Stage() == instance.StagePending || a.Stage() == instance.StageExited
 }
 
 // RegistrationRefused records that a server has rejected the node, so nothing starts without one.

@@ -22,8 +22,12 @@ func (r *Loop) awaitsOrphan(a *instance.Allocation) bool {
 		return false
 	}
 	for _, other := range r.allocs {
-		if other.IsOrphan() && (anyPair(r.fixedPorts(a), other.Ports(), samePort) ||
-			anyPair(a.Devices(), other.Devices(), sameDevice) || anyPair(volumes, r.volumesOf(other), rivalWriters)) {
+		if !other.IsOrphan() {
+			continue
+		}
+		if anyPair(r.fixedPorts(a), other.Ports(), samePort) ||
+			anyPair(a.Devices(), other.Devices(), sameDevice) ||
+			anyPair(volumes, r.volumesOf(other), rivalWriters) {
 			return true
 		}
 	}
@@ -33,7 +37,11 @@ func (r *Loop) awaitsOrphan(a *instance.Allocation) bool {
 // fixedPorts returns the ports that a replacement of a would need too, or all of them if a should not be replaced.
 func (r *Loop) fixedPorts(a *instance.Allocation) []api.PortBinding {
 	t, p := r.Task(a), r.Policy(a)
-	if t == nil || p == nil || p.RunsOnce || a.EverStarted() || a.Stage() != instance.StagePending {
+	if t == nil || p == nil {
+		return a.Ports()
+	}
+	untouched := a.Stage() == instance.StagePending && !a.EverStarted()
+	if p.RunsOnce || !untouched {
 		return a.Ports()
 	}
 	return slices.DeleteFunc(slices.Clone(a.Ports()), func(b api.PortBinding) bool {
@@ -74,7 +82,12 @@ func samePort(a, b api.PortBinding) bool { return a.Overlaps(b) }
 func sameDevice(a, b api.DeviceClaim) bool { return a.Type == b.Type && a.ID == b.ID }
 
 func rivalWriters(a, b api.VolumeRequest) bool {
-	return a.Source == b.Source && !a.Reads() && !b.Reads() && (a.OneWriter() || b.OneWriter())
+	if a.Source != b.Source {
+		return false
+	}
+	bothWrite := !a.Reads() && !b.Reads()
+	exclusive := a.OneWriter() || b.OneWriter()
+	return bothWrite && exclusive
 }
 
 func anyPair[T any](as, bs []T, match func(a, b T) bool) bool {

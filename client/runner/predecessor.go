@@ -14,7 +14,10 @@ func (r *Loop) awaitsPredecessor(a *instance.Allocation) bool {
 	}
 	sameSource := func(a, b api.HostPath) bool { return a.Source == b.Source }
 	for _, old := range r.allocs {
-		if old.ID() >= a.ID() || old.Ended() || r.Task(old) == nil || !r.succeeds(a, old) {
+		if old.ID() >= a.ID() || old.Ended() {
+			continue
+		}
+		if r.Task(old) == nil || !r.succeeds(a, old) {
 			continue
 		}
 		stopping := old.StopReason() != ""
@@ -41,5 +44,9 @@ func (r *Loop) succeeds(a, old *instance.Allocation) bool {
 	if r.Job(a).VolumeOwner() != r.Job(old).VolumeOwner() || slot(a) != slot(old) {
 		return false
 	}
-	return a.Task() == old.Task() || (a.Job() == old.Job() && r.Job(a).Task(old.Task()) == nil)
+	if a.Task() == old.Task() {
+		return true
+	}
+	// A task that is gone from the job may have been renamed.
+	return a.Job() == old.Job() && r.Job(a).Task(old.Task()) == nil
 }

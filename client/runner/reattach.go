@@ -143,9 +143,15 @@ func (r *Loop) driverListed(a *instance.Allocation) bool {
 // mayStart reports whether the client may start an instance of the allocation. Until the node has registered, the
 // allocation could be obsolete. Until the driver has listed its instances, the instance could already be running.
 func (r *Loop) mayStart(a *instance.Allocation) bool {
-	if r.closing || r.spec(a) == nil || (!r.registered && !r.mayStartOffline(a)) {
+	if r.closing || r.spec(a) == nil {
+		return false
+	}
+	if !r.registered && !r.mayStartOffline(a) {
 		return false
 	}
 	d := r.drivers[a.Driver()]
-	return d == nil || (d.listed && !d.down.Load())
+	if d == nil {
+		return true // See failWithoutDriver.
+	}
+	return d.listed && !d.down.Load()
 }

@@ -18,7 +18,11 @@ const (
 // retain adds a terminal allocation to the retention list once it has been cleaned up, and garbage collects older
 // allocations that exceed the limits. It ignores non-terminal allocations.
 func (r *Loop) retain(a *instance.Allocation) {
-	if !a.Ended() || a.Acked() < a.Status().Seq || !a.IsCleanedUp() || slices.Contains(r.ended, a.ID()) {
+	endAcknowledged := a.Ended() && a.Acked() >= a.Status().Seq
+	if !endAcknowledged {
+		return
+	}
+	if !a.IsCleanedUp() || slices.Contains(r.ended, a.ID()) {
 		return
 	}
 	r.ended = append(r.ended, a.ID())

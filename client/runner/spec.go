@@ -73,7 +73,9 @@ func (r *Loop) addSpec(s *rpc.JobSpec) {
 	key := state.SpecKey{Job: s.Job, Version: s.Version}
 	sp := r.specs[key]
 	job, err := r.cfg.DecodeJob(s.Body)
-	if sp == nil || sp.err != nil || (err == nil && !job.SubmittedAt.Equal(sp.job.SubmittedAt)) {
+	known := sp != nil && sp.err == nil
+	numberReused := known && err == nil && !job.SubmittedAt.Equal(sp.job.SubmittedAt)
+	if !known || numberReused {
 		if err != nil {
 			r.cfg.Log.Error("failed to decode job", "job", s.Job, "version", s.Version, "error", err)
 		}
@@ -143,6 +145,9 @@ func (r *Loop) Policy(a *instance.Allocation) *instance.Policy {
 // WritesTo reports whether the allocation, with its sidecars and hooks, may have write access to the volume.
 func (r *Loop) WritesTo(a *instance.Allocation, volume string) bool {
 	writes := func(v api.VolumeRequest) bool { return v.Source == volume && !v.Reads() }
+	if a.Ended() {
+		return false
+	}
 	t := r.Task(a)
-	return !a.Ended() && (t == nil || slices.ContainsFunc(t.Mounts(), writes))
+	return t == nil || slices.ContainsFunc(t.Mounts(), writes)
 }

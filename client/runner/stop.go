@@ -29,7 +29,11 @@ func (r *Loop) stop(a *instance.Allocation, d *managedDriver) {
 	r.inBackground(a.Ref(), d, instance.OpStop, func(r *Handle) instance.Event {
 		slow := time.AfterFunc(slowStop, func() {
 			r.Post(func(r *Loop) {
-				if m := r.find(instance.RefOf(h.Key)); m != nil && m.Busy() == instance.OpStop && m.StopReason() != "" {
+				m := r.find(instance.RefOf(h.Key))
+				if m == nil {
+					return
+				}
+				if m.Busy() == instance.OpStop && m.StopReason() != "" {
 					r.Send(m.Ref(), instance.Progress{Message: reason.SlowStop.New(timeout)})
 				}
 			})

@@ -201,17 +201,22 @@ func (t *turn) say(r *Loop, message api.Reason) {
 	}
 }
 
-// abort cancels a start that is no longer needed. If the program will run anyway, it lets the start finish, so that
-// the instance is stopped in order, and before its successor gets its ports and volumes.
+// abort cancels a start that is no longer needed. If the program will run anyway, it lets the start finish. The runner
+// then stops the instance normally, before a successor gets its ports and volumes.
 func (t *turn) abort(r *Loop) {
-	if a := r.allocs[t.ref.ID]; t.state != turnCommitted || (t.stuck() && r.Policy(a).MayOverlap()) {
+	if t.state != turnCommitted {
+		t.cancel()
+		return
+	}
+	if a := r.allocs[t.ref.ID]; t.stuck() && r.Policy(a).MayOverlap() {
 		t.cancel()
 	}
 }
 
 // end must be called when Start has returned and its context is done.
 func (t *turn) end(started bool) {
-	if t.state >= turnActive && (started || t.stuck()) {
+	startedInTurn := t.state >= turnActive && started
+	if startedInTurn || t.stuck() {
 		p, patience := &t.driver.pacer, 2*min(t.waited, t.limit)
 		if patience >= p.patience || time.Now().After(p.patientUntil) {
 			p.patience = patience

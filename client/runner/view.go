@@ -75,7 +75,10 @@ func (r *Loop) latestHook(a *instance.Allocation, name string) (latest instance.
 	known = r.Policy(a).HookKind(name) != ""
 	latest.Of = a.Status().Restarts
 	for _, h := range a.Hooks() {
-		if h.Part() == name && (latest.ID == 0 || h.Of() > latest.Of) {
+		if h.Part() != name {
+			continue
+		}
+		if latest.ID == 0 || h.Of() > latest.Of {
 			latest, known = h.State(), true
 		}
 	}
