@@ -35,7 +35,8 @@ func (c *Client) allArtifactLinks() (links []string, err error) {
 	for _, a := range allocations {
 		dir := launch.ArtifactLinks(c.dir.Allocation(a.Name()))
 		entries, err := os.ReadDir(dir)
-		if err != nil && a.IsDir() && !errors.Is(err, fs.ErrNotExist) {
+		unreadable := err != nil && !errors.Is(err, fs.ErrNotExist)
+		if unreadable && a.IsDir() {
 			return nil, err
 		}
 		for _, e := range entries {
@@ -63,7 +64,9 @@ func (c *Client) fetchArtifacts(ctx context.Context, r *launch.Request, t *api.T
 
 // releaseArtifacts removes the links of an ended allocation, whose directory may be kept for months.
 func (c *Client) releaseArtifacts(r *runner.Loop, a *instance.Allocation) {
-	if t := r.Task(a); c.dir == nil || (t != nil && len(t.Artifacts) == 0) {
+	t := r.Task(a)
+	usesNoArtifacts := t != nil && len(t.Artifacts) == 0
+	if c.dir == nil || usesNoArtifacts {
 		return
 	}
 	links := launch.ArtifactLinks(c.dir.Allocation(r.FormatID(a.ID())))

@@ -17,11 +17,11 @@ func (s *session) poll(ctx context.Context) error {
 	for {
 		start := time.Now()
 		changed, err := s.pollOnce(ctx)
-		if err == nil && (changed || time.Since(start) >= time.Second) {
-			r = retrier{}
-			continue
-		}
 		if err == nil {
+			if changed || time.Since(start) >= time.Second {
+				r = retrier{}
+				continue
+			}
 			// The server answered immediately without any changes. Wait before the next poll, but stay connected to
 			// this server.
 			err = api.Errorf(api.CodeUnavailable, "server %s is returning empty responses too quickly", s.addr)
@@ -92,7 +92,8 @@ func (s *session) applyPoll(resp *rpc.PollAnswer, from uint64) {
 	if len(resp.Assignments) > 0 || len(resp.Specs) > 0 {
 		s.runner.Post(func(r *runner.Loop) { r.ApplyAssignments(resp.Assignments, resp.Specs) })
 	}
-	if len(resp.Assignments) > 0 || (len(resp.Servers) > 0 && !reflect.DeepEqual(resp.Servers, servers)) {
+	serversChanged := len(resp.Servers) > 0 && !reflect.DeepEqual(resp.Servers, servers)
+	if len(resp.Assignments) > 0 || serversChanged {
 		s.updateClusterState(func(c *state.Cluster) {
 			c.Index = max(c.Index, resp.Index)
 			if len(resp.Servers) > 0 {

@@ -243,7 +243,10 @@ func (c *Client) HasInstances() bool {
 		return true
 	}
 	node := c.node.Describe()
-	return node == nil || (node.Drivers[api.DefaultDriver].Detected && c.HasContainers())
+	if node == nil {
+		return true
+	}
+	return node.Drivers[api.DefaultDriver].Detected && c.HasContainers()
 }
 
 // InstanceMetrics measures all instances that have not ended; see metering.Service.InstanceMetrics.

@@ -34,7 +34,8 @@ func (c *Client) FindConflicts(ctx context.Context, q model.ConflictQuery) ([]mo
 
 // edgePortIn returns the port of a conflict if the program that has it is the edge.
 func (c *Client) edgePortIn(q model.ConflictQuery, conflict model.Conflict) (port int, ok bool) {
-	if conflict.Kind != model.ConflictPort || conflict.Holder != "" || c.cfg.EdgeProcess == nil {
+	holderUnknown := conflict.Kind == model.ConflictPort && conflict.Holder == ""
+	if !holderUnknown || c.cfg.EdgeProcess == nil {
 		return 0, false
 	}
 	p := q.Ports[conflict.Index]

@@ -46,7 +46,8 @@ func (s *session) follow(ctx context.Context) error {
 // followOnce sends a single Follow request. It returns when it has applied an update or the subscription has changed.
 func (s *session) followOnce(ctx context.Context) error {
 	sub, changed := s.c.cfg.Edge.Subscription()
-	if sub == nil || (!sub.Edge && len(sub.Names) == 0) {
+	subscribed := sub != nil && (sub.Edge || len(sub.Names) > 0)
+	if !subscribed {
 		signal.Wait(ctx, changed, time.Time{})
 		return nil
 	}
@@ -117,7 +118,8 @@ func (s *session) followRequest(sub *rpc.Subscription) *rpc.FollowRequest {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	older := r.Epoch < s.cluster.Epoch || (r.Epoch == s.cluster.Epoch && r.Index < s.cluster.Index)
-	if older || (s.registered && !s.tableCurrent) {
+	tableMayPredateRestore := s.registered && !s.tableCurrent
+	if older || tableMayPredateRestore {
 		r.Epoch, r.Index = s.cluster.Epoch, s.cluster.Index
 	}
 	if r.Epoch != sub.Epoch {

@@ -302,18 +302,25 @@ func (s *session) shouldLeaveLeader(asked bool) bool {
 func (c *Client) LeavesSlowServer(addr string) bool {
 	alive := c.cfg.Servers()
 	hasOther := slices.ContainsFunc(alive, func(s string) bool { return s != addr })
-	if hasOther && (!slices.Contains(alive, addr) || c.node.Describe().Edge != nil) {
+	lostByGossip := !slices.Contains(alive, addr)
+	if hasOther && lostByGossip {
+		return true
+	}
+	if hasOther && c.node.Describe().Edge != nil {
 		return true
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	var hurried atomic.Bool
+	var stopsIfDisconnected atomic.Bool
 	_ = c.runner.PostAndWait(ctx, func(r *runner.Loop) { // A busy runner is asked again after the next ping.
 		for a := range r.Allocations() {
-			if p := r.Policy(a); p != nil && p.StopDisconnected > 0 && !a.Ended() {
-				hurried.Store(true)
+			if a.Ended() {
+				continue
+			}
+			if p := r.Policy(a); p != nil && p.StopDisconnected > 0 {
+				stopsIfDisconnected.Store(true)
 			}
 		}
 	})
-	return hurried.Load()
+	return stopsIfDisconnected.Load()
 }

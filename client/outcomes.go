@@ -18,7 +18,9 @@ type Outcomes interface {
 // report or a new leader needs no special care, and an edge whose routes work sends nothing.
 func (s *session) reportRoutes(ctx context.Context) error {
 	for reported := false; ; {
-		if list, err := s.c.cfg.Outcomes.FailingRoutes(ctx, !reported); err == nil && (reported || len(list) > 0) {
+		list, err := s.c.cfg.Outcomes.FailingRoutes(ctx, !reported)
+		reportDue := reported || len(list) > 0
+		if err == nil && reportDue {
 			call, cancel := context.WithTimeout(ctx, rpc.RouteReportInterval)
 			_, err := s.conn.ReportRoutes(call, &rpc.RouteReport{Node: s.c.id, Failing: list})
 			cancel()

@@ -18,12 +18,11 @@ func (s *session) report(ctx context.Context) error {
 	for {
 		now := time.Now()
 		at := s.out.Due(now)
-		switch {
-		case !at.IsZero():
-		case loadInterval > 0:
-			at = last.Add(loadInterval)
-		default:
+		if at.IsZero() { // No status is waiting.
 			at = now.Add(time.Hour)
+			if loadInterval > 0 {
+				at = last.Add(loadInterval)
+			}
 		}
 		if at.After(now) {
 			if !signal.Wait(ctx, s.out.Woken(), at) {

@@ -61,11 +61,14 @@ func (c *Client) prepareStart(ctx context.Context, r *launch.Request) (*driver.C
 	})
 }
 
-// StartInstance calls the driver, and once more if it could make room on a full disk.
+// startInstance calls the driver. If the disk was full and removing images has made room, it tries once more.
 func (c *Client) startInstance(ctx context.Context, r *launch.Request, cfg *driver.Config,
 ) (driver.Handle, time.Time, error) {
 	h, at, err := c.network.StartInstance(ctx, r.Driver, cfg, r.Progress)
-	if err != nil && !c.cfg.KeepImages && c.images.MakeRoomAfter(ctx, r.Driver, err) {
+	if err == nil || c.cfg.KeepImages {
+		return h, at, err
+	}
+	if c.images.MakeRoomAfter(ctx, r.Driver, err) {
 		return c.network.StartInstance(ctx, r.Driver, cfg, r.Progress)
 	}
 	return h, at, err
@@ -139,12 +142,16 @@ func (c *Client) checkEdgePorts(t *api.Task, ports []api.PortBinding) error {
 	for _, b := range ports {
 		p, _ := t.Port(b.Label)
 		address := c.node.Describe().PortAddress()
-		if p.IsPublic() || (api.TraitsOf(t.Driver).HostNetwork() && address != c.cfg.Address) {
+		hostNetworkOnOtherAddress := api.TraitsOf(t.Driver).HostNetwork() && address != c.cfg.Address
+		if p.IsPublic() || hostNetworkOnOtherAddress {
 			address = ""
 		}
 		for port := range b.HostPorts() {
-			if c.cfg.EdgeProcess.UsesPort(address, port, p.UDP()) ||
-				(p.Address != "" && c.cfg.EdgeProcess.UsesPort(p.Address, port, p.UDP())) {
+			taken := c.cfg.EdgeProcess.UsesPort(address, port, p.UDP())
+			if !taken && p.Address != "" {
+				taken = c.cfg.EdgeProcess.UsesPort(p.Address, port, p.UDP())
+			}
+			if taken {
 				return &driver.StartError{Failure: model.FailurePortTaken, Port: port, Holder: reason.PortEdge.New(),
 					Err: fmt.Errorf("port %d on %s is in use", port, c.cfg.Address)}
 			}

@@ -160,7 +160,10 @@ func (c *Cache) fetchWithRetries(ctx context.Context, r Request) error {
 		if errors.Is(err, errNoSpace) && c.evict(ctx, api.RootNamespaceOf(r.Job)) > 0 {
 			continue
 		}
-		if err == nil || isRefusal(err) || try >= tries || !signal.Pause(ctx, time.Duration(try-1)*time.Second) {
+		if err == nil || isRefusal(err) {
+			return err
+		}
+		if try >= tries || !signal.Pause(ctx, time.Duration(try-1)*time.Second) {
 			return err
 		}
 	}

@@ -85,17 +85,22 @@ var errNoHealth = errors.New("the response is not a HealthCheckResponse")
 
 // servingStatus returns field 1 of the response, which is a varint. Protobuf omits the field if it is zero.
 func servingStatus(body []byte) (uint64, error) {
-	if len(body) < grpcPrefix || body[0] != 0 ||
-		uint64(binary.BigEndian.Uint32(body[1:])) != uint64(len(body)-grpcPrefix) {
+	if len(body) < grpcPrefix {
 		return 0, errNoHealth
 	}
+	compressed := body[0] != 0
+	length := binary.BigEndian.Uint32(body[1:])
 	message := body[grpcPrefix:]
+	if compressed || uint64(length) != uint64(len(message)) {
+		return 0, errNoHealth
+	}
 	if len(message) == 0 {
 		return 0, nil
 	}
 	const field1 = 1 << 3 // field number 1 with wire type 0 (varint)
 	value, n := binary.Uvarint(message[1:])
-	if message[0] != field1 || n <= 0 || 1+n != len(message) {
+	endsAfterValue := n > 0 && 1+n == len(message)
+	if message[0] != field1 || !endsAfterValue {
 		return 0, errNoHealth
 	}
 	return value, nil

@@ -71,8 +71,11 @@ func roundTrip(conn net.Conn, request *http.Request) (*http.Response, error) {
 	reader := bufio.NewReader(io.LimitReader(conn, maxHeader+maxBody))
 	for {
 		resp, err := http.ReadResponse(reader, request)
-		if err != nil || resp.StatusCode >= http.StatusOK || resp.StatusCode == http.StatusSwitchingProtocols {
+		if err != nil {
 			return resp, err
+		}
+		if resp.StatusCode >= http.StatusOK || resp.StatusCode == http.StatusSwitchingProtocols {
+			return resp, nil
 		}
 	}
 }

@@ -22,7 +22,8 @@ func probeTCP(ctx context.Context, t Target) error {
 	if err := conn.SetReadDeadline(time.Now().Add(proxyDelay)); err != nil {
 		return err
 	}
-	switch _, err := conn.Read(make([]byte, 1)); {
+	_, err = conn.Read(make([]byte, 1))
+	switch {
 	case err == nil, errors.Is(err, os.ErrDeadlineExceeded): // the server has sent data or is waiting for a request
 		return nil
 	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET):

@@ -57,13 +57,14 @@ func (s *Service) advanceConsole(r *runner.Loop, a *instance.Allocation, _ *inst
 		s.consoles[a.ID()] = c
 		r.NotifyWatchers(a.ID())
 	}
-	switch {
-	case c.session != nil || a.StopReason() != "":
-	case now.Before(c.deadline):
-		r.WakeAt(a, c.deadline)
-	default:
-		r.Step(a, instance.Stop{Reason: reason.ConsoleUnattended.New()})
+	if c.session != nil || a.StopReason() != "" {
+		return
 	}
+	if now.Before(c.deadline) {
+		r.WakeAt(a, c.deadline)
+		return
+	}
+	r.Step(a, instance.Stop{Reason: reason.ConsoleUnattended.New()})
 }
 
 // sessionOf returns the session that is attached to an allocation, or nil.
@@ -84,8 +85,10 @@ func (s *Service) attach(ctx context.Context, id api.ID, session *driver.Console
 		var changed <-chan struct{}
 		failure := s.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) {
 			a, c := r.Allocation(id), s.consoles[id]
+			stopped := a != nil && (a.Ended() || a.StopReason() != "")
+			attached := c != nil && c.session != nil
 			switch {
-			case a != nil && (a.Ended() || a.StopReason() != ""), c != nil && c.session != nil:
+			case stopped || attached:
 				err = api.Errorf(api.CodeConflict, "the container has already been used or stopped")
 			case c != nil:
 				c.session, ended = session, c.ended

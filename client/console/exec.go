@@ -117,7 +117,8 @@ func execRequest(r *api.ExecRequest, command *attach.Command) *driver.ExecReques
 		Command: r.Command, AsArgs: r.AsArgs, Env: r.Env, WorkDir: r.WorkDir, User: r.User, TTY: r.TTY, Size: r.Size,
 		Stdout: command.Stdout, Stderr: command.Stderr, Resize: command.Resize, Signals: command.Signals,
 	}
-	if r.Stdin || r.Port != 0 || (r.Copy != nil && r.Copy.In) {
+	copiesIn := r.Copy != nil && r.Copy.In
+	if r.Stdin || r.Port != 0 || copiesIn {
 		out.Stdin = command.Stdin
 	}
 	return out

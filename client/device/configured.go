@@ -59,10 +59,11 @@ func Static(blocks []Block) ([]api.DeviceGroup, error) {
 // check rejects conflicting settings within the block. Names and limits are validated by api.CheckDevices.
 func (b *Block) check() error {
 	file, hasFile := b.Attributes[attributePath]
+	countInRange := b.Count >= 1 && b.Count <= api.MaxDevices
 	switch {
 	case len(b.IDs) > 0 && b.Count != 0:
 		return fmt.Errorf("ids and count cannot be used together: each ID represents a single device")
-	case len(b.IDs) == 0 && (b.Count < 1 || b.Count > api.MaxDevices):
+	case len(b.IDs) == 0 && !countInRange:
 		return fmt.Errorf("must specify either ids or a count between 1 and %d", api.MaxDevices)
 	case hasFile && b.Attributes[attributeVendor] == VendorNvidia:
 		return fmt.Errorf("path is not allowed for vendor nvidia: NVIDIA devices are passed to containers by ID")
@@ -72,12 +73,14 @@ func (b *Block) check() error {
 		return fmt.Errorf("path must be an absolute path, such as /dev/kvm, got %.80q", file)
 	}
 	for _, id := range b.IDs {
-		switch {
-		case !strings.HasPrefix(id, "/"):
-		case hasFile:
+		if !strings.HasPrefix(id, "/") {
+			continue
+		}
+		if hasFile {
 			return fmt.Errorf("path must not be set when ids contains a device path, got ID %.80q and path %.80q",
 				id, file)
-		case !isFile(id):
+		}
+		if !isFile(id) {
 			return fmt.Errorf("invalid path %.80q in ids: use a path such as /dev/fuse", id)
 		}
 	}

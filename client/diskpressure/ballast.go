@@ -28,7 +28,12 @@ func ballastDir(clientDir string) string { return filepath.Join(clientDir, "ball
 
 // MakeRoomForAgent deletes a little of the ballast in a client's directory, if an agent couldn't create its files.
 func MakeRoomForAgent(clientDir string) {
-	if d, err := diskspace.Of(clientDir); err != nil || d.Inodes == 0 || d.FreeInodes >= agentFiles {
+	d, err := diskspace.Of(clientDir)
+	if err != nil {
+		return
+	}
+	shortOfInodes := d.Inodes != 0 && d.FreeInodes < agentFiles
+	if !shortOfInodes {
 		return
 	}
 	files, _ := os.ReadDir(ballastDir(clientDir)) // If this doesn't help, the start fails and names the full disk.
@@ -37,7 +42,7 @@ func MakeRoomForAgent(clientDir string) {
 	}
 }
 
-// take sets the room aside, unless that is done. It tries only once.
+// take reserves the ballast's disk space. It tries only once.
 func (b *ballast) take(dir string, disk diskspace.Space) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()

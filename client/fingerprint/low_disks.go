@@ -22,8 +22,11 @@ func (n *Node) SetLowDisks(disks []api.LowDisk) {
 // withFullDisks returns the status of a driver, given the disks.
 func withFullDisks(name string, info api.DriverInfo, disks []api.LowDisk) api.DriverInfo {
 	for _, d := range disks {
+		if d.Level != api.DiskFull {
+			continue
+		}
 		needed := d.Data || (d.Engine && name == api.DefaultDriver)
-		if info.Healthy && needed && d.Level == api.DiskFull {
+		if info.Healthy && needed {
 			info.Healthy = false
 			info.Fault = api.FaultFull
 			info.Reason = wording.LowDisk(d)

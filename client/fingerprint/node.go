@@ -164,12 +164,16 @@ func (n *Node) fingerprintDrivers(ctx context.Context, all bool) {
 		mu.Lock()
 		latest := infos[d.Name()]
 		mu.Unlock()
-		if _, down := outages[d.Name()]; down || (latest.Healthy && !all) {
+		if _, down := outages[d.Name()]; down {
+			continue
+		}
+		if latest.Healthy && !all {
 			continue
 		}
 		checks.Go(func() {
 			info := d.Fingerprint(ctx)
-			if ctx.Err() != nil && (latest.Healthy || latest.Fault != "") {
+			healthKnown := latest.Healthy || latest.Fault != ""
+			if ctx.Err() != nil && healthKnown {
 				return
 			}
 			mu.Lock()
@@ -262,7 +266,8 @@ func (n *Node) fingerprintDevices(all bool) {
 	n.mu.Lock()
 	before := n.devices.problem
 	n.mu.Unlock()
-	if n.cfg.Devices == nil || (!all && before == "") {
+	due := all || before != ""
+	if n.cfg.Devices == nil || !due {
 		return
 	}
 	var found foundDevices

@@ -23,7 +23,8 @@ func (n *Node) fingerprintOrphans(ctx context.Context) {
 	drivers, _ := n.cfg.Drivers.All()
 	before := n.orphans
 	n.mu.Unlock()
-	if (before.searched && before.problem == "") || len(drivers) == 0 {
+	foundNone := before.searched && before.problem == ""
+	if foundNone || len(drivers) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, fingerprintTimeout)

@@ -89,11 +89,19 @@ func (m *procMachine) Fingerprint(diskPath string) (map[string]string, api.Resou
 	return attrs, total, nil
 }
 
+// cpuModel returns the model name of the first processor, or "" if it is unknown.
+func (m *procMachine) cpuModel() string {
+	info, err := read(linux.ReadCPUInfo, m.path("proc/cpuinfo"))
+	if err != nil || len(info.Processors) == 0 {
+		return ""
+	}
+	return info.Processors[0].ModelName
+}
+
 // addOptional adds the attributes that are not available on every machine.
 func (m *procMachine) addOptional(attrs map[string]string) {
-	if info, err := read(linux.ReadCPUInfo, m.path("proc/cpuinfo")); err == nil && len(info.Processors) > 0 &&
-		info.Processors[0].ModelName != "" {
-		attrs["cpu.model"] = info.Processors[0].ModelName
+	if name := m.cpuModel(); name != "" {
+		attrs["cpu.model"] = name
 	}
 	if b, err := os.ReadFile(m.path("proc/sys/kernel/osrelease")); err == nil {
 		attrs["kernel.version"] = strings.TrimSpace(string(b))

@@ -61,7 +61,8 @@ func (c *Collector) Run(ctx context.Context, currentStore func() driver.ImageSto
 			return !slices.ContainsFunc(unused, func(i driver.Image) bool { return i.ID == id })
 		})
 		urgent := len(unused) > 0 && c.imageDiskAlmostFull(ctx, store)
-		if urgent || (len(unused) > 0 && scan%imageScans == 0) {
+		queryDue := len(unused) > 0 && scan%imageScans == 0
+		if urgent || queryDue {
 			var spare []driver.Image
 			unused, spare, err = c.withoutNeeded(ctx, unused)
 			unneeded = c.removeImages(ctx, store, unused, unneeded, urgent)

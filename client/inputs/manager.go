@@ -115,23 +115,41 @@ func (m *Manager) advanceInputs(r *runner.Loop, a *instance.Allocation, p *insta
 		m.states[a.ID()] = s
 	}
 	s.noticeToken(a.TokenIndex(), now)
-	switch {
-	case a.Ended() && s.cancel != nil:
-		s.cancel()
-	case a.Ended():
-		m.removeFiles(r, a.ID())
-	case !needed || s.cancel != nil:
-	case !r.Registered():
+	refreshing := s.cancel != nil
+	if a.Ended() {
+		if refreshing {
+			s.cancel()
+		} else {
+			m.removeFiles(r, a.ID())
+		}
+		return
+	}
+	if !needed || refreshing {
+		return
+	}
+	if !r.Registered() {
 		if a.Stage() == instance.StagePending && !s.waiting && r.Task(a).Confidential() {
 			s.waiting = true
 			s.source.logWaitingForSecrets(new(a.State()), errors.New("not connected to a server"))
 		}
-	case !a.Settled() || (s.version == a.Version() && s.node == m.cfg.Node.Describe()):
-	case now.Before(s.retryAt):
-		r.WakeAt(a, s.retryAt)
-	default:
-		m.refresh(r, a, s)
+		return
 	}
+	if a.Settled() {
+		m.refreshIfDue(r, a, s, now)
+	}
+}
+
+// refreshIfDue refreshes the files if the job version or the node has changed. After a failure, it waits for s.retryAt.
+func (m *Manager) refreshIfDue(r *runner.Loop, a *instance.Allocation, s *inputState, now time.Time) {
+	upToDate := s.version == a.Version() && s.node == m.cfg.Node.Describe()
+	if upToDate {
+		return
+	}
+	if now.Before(s.retryAt) {
+		r.WakeAt(a, s.retryAt)
+		return
+	}
+	m.refresh(r, a, s)
 }
 
 // CheckTemplates marks all allocations that have secrets or templates as dirty, so that they pick up changes to the
@@ -177,7 +195,8 @@ func (m *Manager) refresh(r *runner.Loop, a *instance.Allocation, s *inputState)
 			if restart != "" && a.Key() == main.Key() {
 				r.Step(a, instance.FileChanged{File: restart})
 			}
-			if err == nil && a.ReloadedVersion() != main.Version && request.Job.Task(main.Task).Reloadable() {
+			wroteNewVersion := err == nil && a.ReloadedVersion() != main.Version
+			if wroteNewVersion && request.Job.Task(main.Task).Reloadable() {
 				r.StepIfChanged(a, instance.Reloaded{Version: main.Version})
 			}
 			r.MarkDirty(a)

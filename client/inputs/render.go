@@ -313,10 +313,11 @@ func (s *source) update(ctx context.Context, out *rendered) (restart string, err
 	}
 	for _, f := range files {
 		changed := out.dir.Differs(f.Destination, []byte(f.Data))
+		needsRestart := changed && f.ChangeMode == api.ChangeRestart
 		switch {
-		case changed && f.ChangeMode == api.ChangeRestart && out.substituted:
+		case needsRestart && out.substituted:
 			continue // A rolling update delivers the new value. Don't restart all instances at once.
-		case changed && f.ChangeMode == api.ChangeRestart:
+		case needsRestart:
 			// This must be due to a change to the node; after a job change, the scheduler replaces the instance.
 			return f.Destination, nil
 		case changed && f.ChangeMode == api.ChangeSignal:

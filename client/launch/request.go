@@ -108,7 +108,8 @@ func Configure(j *api.Job, a *instance.State, t *api.Task, p Placement) (*driver
 	if len(t.Config) > 0 {
 		c.Options = i.value(t.Config).(map[string]any)
 	}
-	if t.ContainerName() != "" && a.Slot == 0 && a.Part == "" && j.CheckContainerName(t) == nil {
+	firstMainContainer := a.Slot == 0 && a.Part == ""
+	if firstMainContainer && t.ContainerName() != "" && j.CheckContainerName(t) == nil {
 		c.ContainerName = t.ContainerName()
 	}
 	addTaskEnv(env, t, p.Env, &i) // do this last so that the task's own variables can't be referenced
@@ -126,8 +127,11 @@ func Configure(j *api.Job, a *instance.State, t *api.Task, p Placement) (*driver
 // imagesOf returns the images required by an instance. The instance's own image comes first; see driver.Config.Images.
 func imagesOf(t *api.Task, main bool, i *Interpolator) []driver.ImageUse {
 	images := []driver.ImageUse{{Name: i.Text(t.Image), Written: t.Image}}
+	if !main {
+		return images
+	}
 	for n := range t.Parts {
-		if p := &t.Parts[n]; main && p.Kind != api.KindPrestart && p.Image != "" {
+		if p := &t.Parts[n]; p.Kind != api.KindPrestart && p.Image != "" {
 			// Prestart hooks have already run, so only sidecar and poststop images are needed.
 			images = append(images,
 				driver.ImageUse{Name: i.Text(p.Image), Written: p.Image, Part: string(p.Kind) + " " + p.Name})
@@ -192,9 +196,10 @@ func driverVolumes(j *api.Job, t *api.Task, n *api.Node) ([]driver.Volume, error
 			return nil, fmt.Errorf("volume %s comes from the node's configuration, so it can't have a subpath", v.Source)
 		}
 		written := slices.ContainsFunc(j.ForSlot(v.Slot).Tasks, func(t *api.Task) bool { return t.Writes(v.Source) })
+		writtenOrBound := written || v.Bound
 		out = append(out, driver.Volume{Name: v.Name, Path: n.Volume(v.Source).Path, Destination: v.Destination,
 			ReadOnly: v.Reads(), Source: v.Source, Configured: configured, Subpath: subpath,
-			NoCopy: !v.CopiesImage(), Own: !configured && (written || v.Bound), NoWriter: !written && v.Bound})
+			NoCopy: !v.CopiesImage(), Own: !configured && writtenOrBound, NoWriter: !written && v.Bound})
 	}
 	for _, m := range t.SharedMounts {
 		if why := n.LacksSharedDirectory(j, &m); why != "" {

@@ -111,8 +111,8 @@ func (h *History) beforeRemoval(r *runner.Loop, a *instance.Allocation) func(dri
 		return nil
 	}
 	ctx, c := r.Context(), containerOf(r, a, a.Old()[0].Key)
-	// In a crash loop, containers must not pile up.
-	urgent := a.Replacing() || r.Closing() || (len(a.Old()) > 1 && !a.Ended())
+	pilingUp := len(a.Old()) > 1 && !a.Ended() // In a crash loop, containers must not pile up.
+	urgent := a.Replacing() || r.Closing() || pilingUp
 	wait := copyWait
 	if urgent || a.Ended() {
 		wait = patientCopyWait
@@ -234,13 +234,18 @@ func (h *History) Sweep(ctx context.Context, purged func(context.Context, []stri
 // purge also deletes the last lines that ended allocations have in their own directories.
 func (h *History) purge(ctx context.Context, before map[string]uint64) {
 	var dirs []string
-	if h.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) {
+	err := h.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) {
 		for a := range r.Allocations() {
-			if j := r.Job(a); j != nil && a.Ended() && j.CreateIndex < before[cmp.Or(j.Parent, j.Name)] {
+			j := r.Job(a)
+			if j == nil || !a.Ended() {
+				continue
+			}
+			if j.CreateIndex < before[cmp.Or(j.Parent, j.Name)] {
 				dirs = append(dirs, h.cfg.Dir.Allocation(r.FormatID(a.ID())))
 			}
 		}
-	}) != nil {
+	})
+	if err != nil {
 		return
 	}
 	for _, dir := range dirs {

@@ -134,5 +134,8 @@ func (s *Shipping) delayRemoval(r *runner.Loop, a *instance.Allocation) func(dri
 // removalCanWaitForLogs reports whether removing the allocation's previous instance can be postponed without delaying a
 // start or a shutdown.
 func removalCanWaitForLogs(r *runner.Loop, a *instance.Allocation) bool {
-	return len(a.Old()) == 1 && !a.Replacing() && !r.Closing() && a.Failures() < maxRemovalsForLogs
+	if a.Replacing() || r.Closing() {
+		return false
+	}
+	return len(a.Old()) == 1 && a.Failures() < maxRemovalsForLogs
 }

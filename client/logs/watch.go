@@ -105,8 +105,11 @@ func (h *History) appendIfDue(w *watchedLog) error {
 	ctx, cancel := context.WithTimeout(w.ctx, maxCopyTime)
 	defer cancel()
 	due, err := w.due(ctx)
-	if err != nil || due.IsZero() || due.Equal(w.handled) {
+	if err != nil {
 		return err
+	}
+	if due.IsZero() || due.Equal(w.handled) {
+		return nil
 	}
 	copied := h.store.CopiedUntil(w.container.Source)
 	clockSetBack := copied.After(time.Now())

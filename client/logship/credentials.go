@@ -15,10 +15,13 @@ import (
 // rewritten, and without their headers the lines could be stored for the wrong tenant.
 func readHeaders(path string) (http.Header, error) {
 	header, err := outbound.ReadHeaders("credentials_file", path)
-	if err == nil && path != "" && len(header) == 0 {
+	if err != nil {
+		return header, err
+	}
+	if path != "" && len(header) == 0 {
 		return nil, fmt.Errorf("credentials_file: %s: the file is empty", path)
 	}
-	return header, err
+	return header, nil
 }
 
 // readCertificate reads a file that contains a client certificate and its key.

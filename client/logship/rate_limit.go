@@ -81,7 +81,10 @@ func (s *sender) retryBacklogs(ctx context.Context) {
 		if !b.retryAt.After(time.Now()) {
 			s.retryBacklog(ctx, job, b)
 		}
-		if len(b.entries) > 0 && (next.IsZero() || b.retryAt.Before(next)) {
+		if len(b.entries) == 0 {
+			continue
+		}
+		if next.IsZero() || b.retryAt.Before(next) {
 			next = b.retryAt
 		}
 	}

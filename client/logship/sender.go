@@ -157,10 +157,10 @@ func (s *sender) deliver(ctx context.Context, entries []entry) (done int, _ *rat
 		targetChanged := s.targetChanged.Wait()
 		err := s.send(ctx, lines)
 		rejected, isRejection := errors.AsType[*rejection](err)
-		if isRejection && rejected.tooLarge && len(lines) > 1 {
-			return s.deliverHalves(ctx, entries)
-		}
 		if isRejection {
+			if rejected.tooLarge && len(lines) > 1 {
+				return s.deliverHalves(ctx, entries)
+			}
 			s.status.addRejection(rejected)
 		}
 		if err == nil || isRejection {

@@ -117,7 +117,8 @@ func (s *Shipper) Track(allocation api.ID, started uint64, d Driver, labels Labe
 	}
 	src.labels = &labels
 	src.started = max(src.started, started)
-	if src.cancel == nil && src.queued.Run < src.started && s.ctx.Err() == nil {
+	needsReader := src.cancel == nil && src.queued.Run < src.started
+	if needsReader && s.ctx.Err() == nil {
 		ctx, cancel := context.WithCancel(s.ctx)
 		src.cancel = cancel
 		r := &reader{Shipper: s, source: src, position: src.queued}

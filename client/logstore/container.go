@@ -54,14 +54,16 @@ func (c *Container) open(ctx context.Context, from position, toEnd bool) (*lineR
 	} else if c.DetectRotation != nil {
 		r.rotated = c.DetectRotation()
 	}
-	if r.inGap && r.err == io.EOF && from.Latest.After(time.Now()) {
+	endsInGap := r.inGap && r.err == io.EOF
+	if endsInGap && from.Latest.After(time.Now()) {
 		// The position was rotated away, and the records only look old because the clock was set back.
 		body.Close()
 		from.Latest = time.Time{}
 		return c.open(ctx, from, toEnd)
 	}
 	r.fill(1)
-	if r.err != nil && r.err != io.EOF && r.ready.Len() == 0 {
+	failed := r.err != nil && r.err != io.EOF
+	if failed && r.ready.Len() == 0 {
 		body.Close()
 		return nil, r.err
 	}

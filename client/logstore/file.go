@@ -180,8 +180,11 @@ func (f *file) writeLines(out *os.File, log *lineReader) error {
 	f.span = log.span
 	log.span = span{}
 	f.bytes, err = out.Seek(0, io.SeekCurrent)
-	if err != nil || (log.toEnd && log.err == io.EOF) {
+	if err != nil {
 		return err
+	}
+	if log.toEnd && log.err == io.EOF {
+		return nil // The run's last file has no trailer.
 	}
 	text, err := json.Marshal(log.at)
 	if err != nil {

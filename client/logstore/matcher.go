@@ -37,9 +37,11 @@ func (m *matcher) addBlock(block []byte, scratch *[]byte) {
 		lines = bytes.Lines(block)
 	}
 	for line := range lines {
+		if !x.selectsLine(line) {
+			continue
+		}
 		switch {
-		case !x.selectsLine(line):
-		case mayMatch && (x.Grep == "" || logmerge.Matches(x.pattern.Regexp, line[textAt:len(line)-1])):
+		case mayMatch && x.grepMatches(line):
 			m.addMatch(line)
 		case m.after > 0:
 			m.after--

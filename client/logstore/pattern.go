@@ -48,8 +48,9 @@ func compile(expression string) (*pattern, error) {
 func requiredLiterals(re *syntax.Regexp) (literals []*syntax.Regexp) {
 	switch re.Op {
 	case syntax.OpLiteral:
-		if slices.Max(re.Rune) < utf8.RuneSelf ||
-			(re.Flags&syntax.FoldCase == 0 && !slices.Contains(re.Rune, utf8.RuneError)) {
+		ascii := slices.Max(re.Rune) < utf8.RuneSelf
+		comparesByBytes := re.Flags&syntax.FoldCase == 0 && !slices.Contains(re.Rune, utf8.RuneError)
+		if ascii || comparesByBytes {
 			return []*syntax.Regexp{re}
 		}
 	case syntax.OpCapture, syntax.OpPlus:
@@ -91,10 +92,18 @@ func appendLower(to, text []byte) []byte {
 	return to
 }
 
+// hasKelvinOrLongS reports whether text has the Kelvin sign or the long s. No other character outside ASCII matches an
+// ASCII letter when case is ignored.
+func hasKelvinOrLongS(text []byte) bool {
+	return bytes.ContainsRune(text, '\u212a') || bytes.ContainsRune(text, '\u017f')
+}
+
 // candidates yields the lines that may match. The block must end with a newline. scratch is a buffer to reuse.
 func (p *pattern) candidates(block []byte, scratch *[]byte) iter.Seq[[]byte] {
-	// The Kelvin sign and the long s are the only other characters that count as ASCII letters.
-	if p.needles == nil || (p.fold && (bytes.ContainsRune(block, '\u212a') || bytes.ContainsRune(block, '\u017f'))) {
+	if p.needles == nil {
+		return bytes.Lines(block)
+	}
+	if p.fold && hasKelvinOrLongS(block) {
 		return bytes.Lines(block)
 	}
 	haystack := block

@@ -50,7 +50,9 @@ func (s *Store) Search(ctx context.Context, q rpc.LogSearch, live []Container) (
 	defer s.mu.Unlock()
 	j := cmp.Or(s.jobs[q.Job], &jobLogs{})
 	var parts []logmerge.Found
-	if l := j.lost; l.Cause != "" && l.Created >= q.Created && !l.Until.Before(q.Since) {
+	l := j.lost
+	lossAffectsSearch := l.Created >= q.Created && !l.Until.Before(q.Since)
+	if l.Cause != "" && lossAffectsSearch {
 		parts = append(parts, logmerge.Found{Entries: slices.Values([]api.LogEntry{s.describe(l)})})
 	}
 	for _, r := range x.runs(j.files, live) {
@@ -145,8 +147,10 @@ func (s *Store) describe(l loss) api.LogEntry {
 
 func (x *search) selects(s *Source) bool {
 	allows := func(wanted, value string) bool { return wanted == "" || wanted == value }
-	return s.Job == x.Job && s.Created >= x.Created && s.Part == x.Part && allows(x.Child, s.Child) &&
-		allows(x.Task, s.Task) && allows(x.Allocation, s.ID) && (x.Slot == nil || *x.Slot == int(s.Slot))
+	sameJob := s.Job == x.Job && s.Created >= x.Created && allows(x.Child, s.Child)
+	sameTask := allows(x.Task, s.Task) && s.Part == x.Part
+	sameSlot := x.Slot == nil || *x.Slot == int(s.Slot)
+	return sameJob && sameTask && sameSlot && allows(x.Allocation, s.ID)
 }
 
 func (x *search) read(ctx context.Context, s *section, out *matcher) error {
@@ -220,7 +224,10 @@ func (x *search) readFile(ctx context.Context, f *file, out *matcher) error {
 }
 
 func (x *search) overlaps(first, last time.Time) bool {
-	return !last.Before(x.Since) && (x.Until.IsZero() || !first.After(x.Until))
+	if last.Before(x.Since) {
+		return false
+	}
+	return x.Until.IsZero() || !first.After(x.Until)
 }
 
 func formatTime(at time.Time) string { return at.UTC().Format(time.RFC3339) }
@@ -253,7 +260,20 @@ func (s *scanner) scan(ctx context.Context, log io.Reader, out *matcher) error {
 }
 
 func (x *search) selectsLine(line []byte) bool {
-	return len(line) > textAt && string(line[:timeBytes]) >= x.since &&
-		(x.Until.IsZero() || string(line[:timeBytes]) <= x.until) &&
-		transcript.Wanted(api.LogRequest{Stream: x.Stream}, transcript.Stream(line[streamAt]))
+	if len(line) <= textAt {
+		return false
+	}
+	stamp := line[:timeBytes]
+	if string(stamp) < x.since {
+		return false
+	}
+	if !x.Until.IsZero() && string(stamp) > x.until {
+		return false
+	}
+	return transcript.Wanted(api.LogRequest{Stream: x.Stream}, transcript.Stream(line[streamAt]))
+}
+
+// grepMatches reports whether the text of a stored line matches the search's pattern. Without one, all lines do.
+func (x *search) grepMatches(line []byte) bool {
+	return x.Grep == "" || logmerge.Matches(x.pattern.Regexp, line[textAt:len(line)-1])
 }

@@ -199,7 +199,10 @@ func (s *Store) filesAfter(from *Source, previous *file) (files []*file) {
 	s.lock()
 	defer s.mu.Unlock()
 	for _, f := range cmp.Or(s.jobs[from.Job], &jobLogs{}).files {
-		if f.runID() == from.runID() && (previous == nil || f.Number > previous.Number) {
+		if f.runID() != from.runID() {
+			continue
+		}
+		if previous == nil || f.Number > previous.Number {
 			files = append(files, f)
 		}
 	}

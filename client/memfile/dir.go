@@ -46,8 +46,12 @@ func (s *Store) find() string {
 		matches, _ := filepath.Glob(filepath.Join(mount, s.prefix+"*")) // the pattern is valid
 		for _, dir := range matches {
 			info, err := os.Lstat(dir)
-			if err == nil && info.IsDir() && info.Mode()&0o066 == 0 &&
-				int(info.Sys().(*syscall.Stat_t).Uid) == os.Geteuid() {
+			if err != nil || !info.IsDir() {
+				continue
+			}
+			private := info.Mode()&0o066 == 0
+			ownedByAgent := int(info.Sys().(*syscall.Stat_t).Uid) == os.Geteuid()
+			if private && ownedByAgent {
 				return dir
 			}
 		}
@@ -180,19 +184,26 @@ func (d *Dir) Write(destination string, content []byte, mode os.FileMode) error 
 	if err := d.checkRoom(more); err != nil {
 		return err
 	}
-	old, err := os.ReadFile(file)
-	switch {
-	case err == nil && bytes.Equal(old, content):
-	case err == nil && !strings.HasPrefix(destination, api.SecretsDirectory+"/"):
-		err = overwrite(file, content, mode)
-	default:
-		err = d.replace(file, content, mode)
-	}
-	if err != nil {
+	if err := d.writeIfChanged(destination, file, content, mode); err != nil {
 		return fmt.Errorf("failed to write %s: %w", destination, err)
 	}
 	d.usage.bytes += more
 	return nil
+}
+
+// writeIfChanged leaves the file alone if it already has the content.
+func (d *Dir) writeIfChanged(destination, file string, content []byte, mode os.FileMode) error {
+	old, err := os.ReadFile(file)
+	if err != nil {
+		return d.replace(file, content, mode)
+	}
+	if bytes.Equal(old, content) {
+		return nil
+	}
+	if strings.HasPrefix(destination, api.SecretsDirectory+"/") {
+		return d.replace(file, content, mode)
+	}
+	return overwrite(file, content, mode)
 }
 
 // overwrite updates a file in place. It truncates after writing, so that readers never see an empty file.

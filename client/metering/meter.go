@@ -71,7 +71,8 @@ func (m *meter) sampleStale(ctx context.Context, targets []meterTarget) (again [
 	m.mu.Lock()
 	for _, t := range targets {
 		s, ok := m.last[t.Handle.Key]
-		if !ok || s.usage == nil || time.Since(s.At) >= minSample {
+		measured := ok && s.usage != nil
+		if !measured || time.Since(s.At) >= minSample {
 			stale = append(stale, t)
 		}
 	}
@@ -124,11 +125,10 @@ func (m *meter) record(k driver.Key, now driver.Usage) {
 	before, ok := m.last[k]
 	s := sample{Usage: now}
 	span := now.At.Sub(before.At)
-	switch {
-	case !ok || span > maxSample:
-	case span < minSample/2: // a concurrent request has just taken a sample
-		return
-	default:
+	if ok && span <= maxSample {
+		if span < minSample/2 { // a concurrent request has just taken a sample
+			return
+		}
 		s.usage = &api.Usage{
 			CPU:    max(0, int64((now.CPU-before.CPU)*1000/span)),
 			Memory: (now.Memory + 1<<20 - 1) >> 20,

@@ -69,7 +69,11 @@ func (s *Service) Usage(ctx context.Context, allocations []api.ID) ([]model.Allo
 	}
 	var all []model.AllocationUsage
 	for _, id := range allocations {
-		if u := found[id]; u != nil && (!u.At.IsZero() || len(u.Checks)+len(u.Parts) > 0) {
+		u := found[id]
+		if u == nil {
+			continue
+		}
+		if !u.At.IsZero() || len(u.Checks)+len(u.Parts) > 0 {
 			all = append(all, *u)
 			delete(found, id)
 		}

@@ -125,7 +125,8 @@ func (c *Connector) Borrow(ctx context.Context, r *launch.Request, t *api.Task,
 // needsRules reports whether an instance concerns the firewall, although it is no container.
 func needsRules(driver string, ports []api.PortBinding) bool {
 	traits := api.TraitsOf(driver)
-	return traits.Sandboxed || (traits.HostNetwork() && len(ports) > 0)
+	listensOnHost := traits.HostNetwork() && len(ports) > 0
+	return traits.Sandboxed || listensOnHost
 }
 
 // program is an instance for which needsRules holds.
@@ -185,8 +186,10 @@ func (c *Connector) followUplink(sandboxes []program) {
 
 func (c *Connector) programs(r *runner.Loop) (programs []program) {
 	for a := range r.Allocations() {
+		if !needsRules(a.Driver(), a.Ports()) || a.Ended() {
+			continue
+		}
 		switch {
-		case !needsRules(a.Driver(), a.Ports()) || a.Ended():
 		case a.Busy() == instance.OpStart: // This keeps an attached member, but closes no port that Attach has refused.
 			programs = append(programs, program{member: driver.Member{Key: a.Key()}})
 		case a.HasInstance():

@@ -40,9 +40,14 @@ func ownerOf(r *runner.Loop, a *instance.Allocation) (owner *instance.Allocation
 		return nil
 	}
 	for o := range r.Allocations() {
-		// An earlier version may be in the node's network.
-		if o.Job() == job && o.Task() == task && o.Stage() == instance.StageRunning &&
-			r.Task(o) != nil && len(r.Task(o).Networks) > 0 && (owner == nil || o.ID() > owner.ID()) {
+		sameTask := o.Job() == job && o.Task() == task
+		if !sameTask || o.Stage() != instance.StageRunning {
+			continue
+		}
+		if t := r.Task(o); t == nil || len(t.Networks) == 0 {
+			continue // An earlier version may be in the node's network.
+		}
+		if owner == nil || o.ID() > owner.ID() {
 			owner = o
 		}
 	}
@@ -60,7 +65,8 @@ func wakeSharers(r *runner.Loop, changed *instance.Allocation) {
 	}
 }
 
-// mayJoin only delays an instance that has yet to start. A poststop hook fails instead of holding up a stop.
+// mayJoin is false while a pending instance waits for the owner of its network. It never delays a poststop hook, which
+// would hold up the stop. The hook fails instead.
 func mayJoin(r *runner.Loop, a *instance.Allocation) bool {
 	_, task := ownerName(r, a)
 	return task == "" || a.Stage() != instance.StagePending || ownerOf(r, a) != nil
@@ -77,11 +83,18 @@ func (s sharing) join(r *runner.Loop, request *launch.Request) {
 
 func (s sharing) follow(r *runner.Loop, a *instance.Allocation, p *instance.Policy, _ time.Time) {
 	owner := ownerOf(r, a)
-	if owner == nil || a.Stage() != instance.StageRunning || p == nil || p.RunsOnce {
+	if owner == nil || a.Stage() != instance.StageRunning {
 		return
 	}
-	joined, known := s[a.ID()] // not after a restart of the agent
-	if (known && joined != owner.Instance().Data) || (!known && owner.Status().StartedAt > a.Status().StartedAt) {
+	if p == nil || p.RunsOnce {
+		return
+	}
+	joined, known := s[a.ID()]
+	replaced := joined != owner.Instance().Data
+	if !known { // The agent has restarted, so only the start times can tell.
+		replaced = owner.Status().StartedAt > a.Status().StartedAt
+	}
+	if replaced {
 		r.Step(a, instance.NetworkReplaced{Owner: owner.Task()})
 	}
 }

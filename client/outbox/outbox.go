@@ -67,8 +67,10 @@ func (o *Outbox) Put(s model.AllocationStatus, now time.Time) {
 // isFailure reports whether a status may take an instance out of rotation.
 func isFailure(s model.AllocationStatus) bool {
 	exited := s.Phase == api.PhaseRunning && s.FinishedAt > s.StartedAt // The phase stays while hooks run.
-	return exited || s.Phase == api.PhaseFailed || s.Health == api.HealthUnhealthy ||
-		s.Routing == model.RoutingStandby || (s.Restarts > 0 && s.Phase < api.PhaseRunning)
+	restarting := s.Restarts > 0 && s.Phase < api.PhaseRunning
+	down := exited || restarting || s.Phase == api.PhaseFailed
+	failsChecks := s.Health == api.HealthUnhealthy || s.Routing == model.RoutingStandby
+	return down || failsChecks
 }
 
 // SetReady sets whether the next report marks the node as ready. It is called with false when a registration begins,
@@ -160,7 +162,9 @@ func (o *Outbox) PutBack(c Report) {
 	}
 	o.urgent = o.urgent || len(c.Statuses) > 0
 	o.failing = o.failing || slices.ContainsFunc(c.Statuses, isFailure)
-	o.ready = o.ready || (c.Ready && c.registration == o.registration)
+	if c.Ready && c.registration == o.registration {
+		o.ready = true
+	}
 }
 
 // Drop discards any pending status for a deleted allocation.

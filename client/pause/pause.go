@@ -141,7 +141,8 @@ func (m *Manager) findWriters(r *runner.Loop, p *volumePause) error {
 		}
 		var handles []driver.Handle
 		for _, c := range a.Containers() {
-			if c.Busy() != instance.OpNone || c.Stage() == instance.StageUnknown || m.pauseOf(r, a) != nil {
+			settled := c.Busy() == instance.OpNone && c.Stage() != instance.StageUnknown
+			if !settled || m.pauseOf(r, a) != nil {
 				return unsettled
 			}
 			handles = append(handles, c.Old()...)

@@ -100,19 +100,13 @@ func (p *Prober) probe(r *runner.Loop, a *instance.Allocation, check int) {
 	r.Go(func(r *runner.Handle) {
 		start := time.Now()
 		failure := runProbe(policy.DefaultChecks, diagnose, func() string { return p.connect(running, c, target) })
-		if failure != "" && (c.Type == api.CheckExec || c.RestartAfter > 0) {
+		engineMatters := c.Type == api.CheckExec || c.RestartAfter > 0 // Commands and restarts need the engine.
+		if failure != "" && engineMatters {
 			pingEngine(r)
 		}
 		r.Post(func(r *runner.Loop) {
 			p.probes.Leave(job)
-			switch a := r.Allocation(q.key.Allocation); {
-			case a == nil:
-			case failure != "" && r.HeldSince(a, start):
-				p.retryProbe(r, q)
-			default:
-				r.StepIfChanged(a, instance.Probed{Key: q.key, Version: q.version, Check: q.check, Began: start,
-					Failure: failure})
-			}
+			p.applyResult(r, q, start, failure)
 			p.startQueuedProbes(r)
 		})
 	})
@@ -191,9 +185,25 @@ func (p *Prober) retryLater(r *runner.Loop, q probeRequest) {
 	})
 }
 
+// applyResult passes a probe's result to its allocation. A failure during a hold doesn't count, so it probes again.
+func (p *Prober) applyResult(r *runner.Loop, q probeRequest, start time.Time, failure string) {
+	a := r.Allocation(q.key.Allocation)
+	if a == nil {
+		return
+	}
+	if failure != "" && r.HeldSince(a, start) {
+		p.retryProbe(r, q)
+		return
+	}
+	r.StepIfChanged(a, instance.Probed{Key: q.key, Version: q.version, Check: q.check, Began: start, Failure: failure})
+}
+
 func (p *Prober) retryProbe(r *runner.Loop, q probeRequest) {
-	if a := r.Allocation(q.key.Allocation); a != nil && a.Stage() == instance.StageRunning && a.Key() == q.key &&
-		a.Version() == q.version {
+	a := r.Allocation(q.key.Allocation)
+	if a == nil || a.Stage() != instance.StageRunning {
+		return
+	}
+	if a.Key() == q.key && a.Version() == q.version {
 		p.probe(r, a, q.check)
 	}
 }
@@ -288,8 +298,10 @@ func portProblem(s driver.Sockets, wanted api.PortBinding, all []api.PortBinding
 	var others []string
 	for _, local := range slices.SortedFunc(slices.Values(s.Addresses), netip.AddrPort.Compare) {
 		port := int(local.Port())
+		if !s.OnHost && local.Addr().String() == "127.0.0.11" {
+			continue // Docker's resolver, not the program
+		}
 		switch {
-		case !s.OnHost && local.Addr().String() == "127.0.0.11": // Docker's resolver, not the program
 		case port != number(wanted):
 			// Another of the task's ports is no sign of a mistake.
 			if !slices.ContainsFunc(all, func(b api.PortBinding) bool { return number(b) == port }) {

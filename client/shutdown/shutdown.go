@@ -74,7 +74,8 @@ func (s *Stopper) Run(ctx context.Context, r *runner.Handle) error {
 
 func activeAllocations(r *runner.Loop) []*instance.Allocation {
 	return slices.DeleteFunc(slices.Collect(r.Allocations()), func(a *instance.Allocation) bool {
-		return (!a.MayHaveProcesses() && !r.IsLaunching(a)) || r.EngineGone(a)
+		active := a.MayHaveProcesses() || r.IsLaunching(a)
+		return !active || r.EngineGone(a)
 	})
 }
 

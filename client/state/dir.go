@@ -118,7 +118,8 @@ func (d *Dir) Sweep(keep map[string]bool, now time.Time) (removed int, err error
 	}
 	for _, e := range entries {
 		info, statErr := e.Info()
-		if keep[e.Name()] || statErr != nil || now.Sub(info.ModTime()) < time.Minute {
+		oldEnough := statErr == nil && now.Sub(info.ModTime()) >= time.Minute
+		if keep[e.Name()] || !oldEnough {
 			continue
 		}
 		if e := dirtree.Remove(d.Allocation(e.Name())); e != nil {

@@ -44,8 +44,11 @@ func (c contact) abandoned(now time.Time) bool {
 func (c contacts) next(peers peerSet, now time.Time) contacts {
 	next := contacts{}
 	for key, p := range peers {
-		switch old := c[key]; {
-		case p.sent == 0:
+		if p.sent == 0 {
+			continue
+		}
+		old := c[key]
+		switch {
 		case p.received != old.received:
 			next[key] = contact{peer: p}
 		case p.sent > old.sent+keepaliveSize:

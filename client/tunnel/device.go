@@ -51,12 +51,17 @@ type peer struct {
 func (t *Tunnel) wantedPeers() peerSet {
 	wanted := make(peerSet, len(t.peers))
 	own, nodes := t.saved.Network.Address, t.saved.Network.Nodes()
+	if !own.IsValid() {
+		return wanted
+	}
 	for address, p := range t.peers {
-		if !own.IsValid() || address == own || p.Key == t.publicKey || !nodes.Contains(address) {
+		isSelf := address == own || p.Key == t.publicKey
+		if isSelf || !nodes.Contains(address) {
 			continue
 		}
 		w := peer{address: address, endpoint: cmp.Or(t.tried[p.Key], p.Endpoint)}
-		if (p.BehindNAT || w.endpoint != p.Endpoint) && !t.moved[p.Key] {
+		endpointMayVary := p.BehindNAT || w.endpoint != p.Endpoint
+		if endpointMayVary && !t.moved[p.Key] {
 			w.endpoint = cmp.Or(t.saved.Recent[address], w.endpoint)
 		}
 		if needsKeepalive(t.peers[own], p) {
@@ -141,8 +146,9 @@ func (t *Tunnel) syncDevice(wanted peerSet) error {
 
 // greet starts handshakes from a new device. Otherwise, peers would send into their old sessions for 15 seconds.
 func (t *Tunnel) greet(peers peerSet) {
+	greetAll := t.hadPeers && len(peers) <= fewPeers
 	for _, p := range peers {
-		if _, recent := t.saved.Recent[p.address]; recent || (t.hadPeers && len(peers) <= fewPeers) {
+		if _, recent := t.saved.Recent[p.address]; recent || greetAll {
 			poke(t.saved.Network.Address, p.address)
 		}
 	}

@@ -31,8 +31,9 @@ func (t *Tunnel) chooseEndpoints(now time.Time) {
 		if since := t.contacts[p.Key].waitingSince; !since.IsZero() && now.Sub(since) >= responseTimeout {
 			tried[p.Key] = both[now.Sub(since)/responseTimeout%2]
 		}
-		// At the agent's start, the device may know better.
-		if tried[p.Key] != before && (before.IsValid() || !inTouch) {
+		// Right after the agent has started, the device may already have an endpoint that works.
+		deviceMayKnowBetter := !before.IsValid() && inTouch
+		if tried[p.Key] != before && !deviceMayKnowBetter {
 			t.moved[p.Key] = true
 		}
 	}
@@ -63,7 +64,8 @@ func (t *Tunnel) endpointsOf(self, p rpc.TunnelPeer) (_ [2]netip.AddrPort, ok bo
 // needsKeepalive reports whether a peer may only be able to reach this node after this node has sent to it.
 func needsKeepalive(self, p rpc.TunnelPeer) bool {
 	if self.BehindNAT {
-		return !p.BehindNAT || (p.External.IsValid() && p.External != self.External)
+		behindOtherNAT := p.External.IsValid() && p.External != self.External
+		return !p.BehindNAT || behindOtherNAT
 	}
 	// A node in the servers' own network doesn't know how it looks from outside.
 	return address.IsPrivate(self.Endpoint.Addr()) && address.IsPublic(cmp.Or(p.External, p.Endpoint.Addr()))

@@ -59,8 +59,11 @@ func claimLink(dir string, last slot) (link, error) {
 	if err == nil && !found {
 		l, err = createLink(last)
 	}
-	if err != nil || (found && l.ready) {
+	if err != nil {
 		return l, err
+	}
+	if found && l.ready {
+		return l, nil
 	}
 	err = netlink.LinkSetAlias(l.device(), ownerName(dir))
 	if err == nil {

@@ -82,7 +82,11 @@ func (s slot) setRoutes(wanted []route) error {
 func (s slot) addRoutes(routes []route) error {
 	for _, r := range routes {
 		err := s.apply(r, netlink.RouteAdd, netlink.RuleAdd)
-		if err != nil && !errors.Is(err, unix.EEXIST) && !(r.from.IsValid() && lacksRules(err)) {
+		if err == nil || errors.Is(err, unix.EEXIST) {
+			continue
+		}
+		unsupportedRule := r.from.IsValid() && lacksRules(err)
+		if !unsupportedRule {
 			return fmt.Errorf("failed to add a route to %s: %w", r.to, err)
 		}
 	}

@@ -30,12 +30,26 @@ type savedState struct {
 	Recent map[netip.Addr]netip.AddrPort
 }
 
+// restoreSaved fills t.saved and t.peers from data. It returns false if data is damaged or belongs to another identity,
+// and may then have filled them in part.
+func (t *Tunnel) restoreSaved(data []byte) bool {
+	if err := json.Unmarshal(data, &t.saved); err != nil {
+		return false
+	}
+	if t.saved.PublicKey != t.publicKey.String() || t.saved.Slot >= maxSlots {
+		return false
+	}
+	if err := t.saved.Network.Complete(); err != nil {
+		return false
+	}
+	return t.saved.Peers.ApplyTo(t.peers) == nil
+}
+
 // load reads the saved state. If it is damaged or belongs to another identity, the servers send everything again.
 func (t *Tunnel) load() {
 	t.peers = map[netip.Addr]rpc.TunnelPeer{}
 	data, _ := os.ReadFile(filepath.Join(t.cfg.Dir, stateFile))
-	if json.Unmarshal(data, &t.saved) != nil || t.saved.PublicKey != t.publicKey.String() ||
-		t.saved.Slot >= maxSlots || t.saved.Network.Complete() != nil || t.saved.Peers.ApplyTo(t.peers) != nil {
+	if !t.restoreSaved(data) {
 		t.saved = savedState{PublicKey: t.publicKey.String()}
 		clear(t.peers)
 	}

@@ -77,8 +77,9 @@ func serve(args []string) error {
 			return nil
 		case <-tick:
 		}
-		if now, err := os.Stat(socketFile); errors.Is(err, os.ErrNotExist) ||
-			(err == nil && !os.SameFile(now, socket)) {
+		now, err := os.Stat(socketFile)
+		replaced := err == nil && !os.SameFile(now, socket)
+		if errors.Is(err, os.ErrNotExist) || replaced {
 			return unix.IoctlSetInt(fd, unix.TUNSETPERSIST, 0) // The interface disappears with the process.
 		}
 	}

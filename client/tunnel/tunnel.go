@@ -126,10 +126,14 @@ func (t *Tunnel) Run(ctx context.Context, inUse func() bool) {
 	saving.Wait()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !inUse() && (len(t.peers) < 2 || !t.link.precedesOthers()) {
-		if err := t.close(nil); err != nil {
-			t.cfg.Logger.Error("failed to remove the tunnel", "error", err)
-		}
+	if inUse() {
+		return
+	}
+	if len(t.peers) > 1 && t.link.precedesOthers() {
+		return // Another agent on this machine may have connections through the interface.
+	}
+	if err := t.close(nil); err != nil {
+		t.cfg.Logger.Error("failed to remove the tunnel", "error", err)
 	}
 }
 
@@ -185,7 +189,11 @@ func (t *Tunnel) ApplyPeers(u *rpc.PeersUpdate) (err error) {
 			return
 		}
 		for address, p := range peers {
-			if old, known := t.peers[address]; known && (old.Endpoint != p.Endpoint || old.External != p.External) {
+			old, known := t.peers[address]
+			if !known {
+				continue
+			}
+			if old.Endpoint != p.Endpoint || old.External != p.External {
 				delete(t.tried, p.Key)
 				t.moved[p.Key] = true
 			}
@@ -231,7 +239,9 @@ func (t *Tunnel) check() {
 	if r.silent != old.silent && r.silent != "" {
 		t.cfg.Logger.Warn("no response through the tunnel. See 'cube cluster status'", "peers", r.silent)
 	}
-	if old.kind != "" && (r.port != old.port || r.trouble != old.trouble || r.silent != old.silent) {
+	firstReport := old.kind == ""
+	changed := r.port != old.port || r.trouble != old.trouble || r.silent != old.silent
+	if changed && !firstReport {
 		t.cfg.Changed()
 	}
 }
