@@ -92,7 +92,9 @@ func parse(text string) (roots []*yaml.Node, _ error) {
 			return nil, errors.New("not a Compose file: it must be a map with the key services")
 		}
 		for pair := range slices.Chunk(root.Content, 2) {
-			if key := pair[0]; key.Kind != yaml.ScalarNode || key.ShortTag() != "!!str" || key.Value == "<<" {
+			key := pair[0]
+			isString := key.Kind == yaml.ScalarNode && key.ShortTag() == "!!str"
+			if !isString || key.Value == "<<" {
 				return nil, fmt.Errorf("line %d: a key at the top must be plain text: write it out", key.Line)
 			}
 		}

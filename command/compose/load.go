@@ -290,9 +290,15 @@ func (l *load) refusedIn(p *types.Project) (keys []string) {
 	for _, a := range l.refused {
 		parts := append(a.Path.Parts(), "")
 		_, off := p.DisabledServices[tree.Path(parts[1]).String()]
+		if off && parts[0] == "services" {
+			continue
+		}
+		if a.Value == nil {
+			continue
+		}
 		// These two keys default to something other than zero.
 		zeroCounts := a.Path.Last() == "use_service_name_alias" || a.Path.Last() == "umask"
-		if a.Value != nil && (zeroCounts || !reflect.ValueOf(a.Value).IsZero()) && !(off && parts[0] == "services") {
+		if zeroCounts || !reflect.ValueOf(a.Value).IsZero() {
 			keys = append(keys, string(a.Path))
 		}
 	}

@@ -11,14 +11,18 @@ import (
 )
 
 // keepDeployed adds the services whose profile is off, but was on in an earlier run, because Compose leaves those
-// alone. It returns the ones that are running. Any other stays without an instance if it has to hold on to volumes.
+// alone. It returns the ones that are running. A service that isn't running is only added if it has volumes or other
+// data, and gets no instance.
 func (l *load) keepDeployed(p *types.Project) (running []string, _ error) {
 	if l.Deployed == nil || len(p.DisabledServices) == 0 {
 		return nil, nil
 	}
 	status, err := l.Deployed(p.Name)
-	if status == nil {
+	if err != nil {
 		return nil, err
+	}
+	if status == nil {
+		return nil, nil // The project isn't deployed yet.
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.DisabledServices)) {
 		s, t := p.DisabledServices[name], status.Job.Task(convert.TaskName(name))
@@ -40,8 +44,14 @@ func (l *load) keepDeployed(p *types.Project) (running []string, _ error) {
 
 // shouldRun reports whether a task has neither been stopped nor ended by itself.
 func shouldRun(status *api.JobStatus, t *api.Task) bool {
-	unfinished := func(a *api.Allocation) bool {
-		return a.Task == t.Name && (!a.Phase.Terminal() || a.Phase == api.PhaseLost)
+	if status.Job.Stopped || t.Count <= 0 {
+		return false
 	}
-	return !status.Job.Stopped && t.Count > 0 && (!t.MayEnd() || slices.ContainsFunc(status.Instances(), unfinished))
+	if !t.MayEnd() {
+		return true
+	}
+	return slices.ContainsFunc(status.Instances(), func(a *api.Allocation) bool {
+		endedByItself := a.Phase.Terminal() && a.Phase != api.PhaseLost
+		return a.Task == t.Name && !endedByItself
+	})
 }

@@ -249,7 +249,11 @@ func (r *references) copyEnv(list []types.EnvFile) ([]any, error) {
 	copies := []any{none}
 	for _, f := range list {
 		for i, path := range jobspec.EnvFileNames(filepath.ToSlash(f.Path), r.files.options.Namespace) {
-			if optional := i > 0 || !bool(f.Required); path == none || (optional && !r.files.isFile(path)) {
+			if path == none {
+				continue
+			}
+			optional := i > 0 || !bool(f.Required)
+			if optional && !r.files.isFile(path) {
 				continue
 			}
 			text, err := r.files.readEnv(filepath.FromSlash(path))

@@ -185,7 +185,8 @@ func (v *variables) settle(entries types.MappingWithEquals) types.MappingWithEqu
 		value := entries[key]
 		name, rest, assigns := strings.Cut(v.hidden.Reveal(key), "=")
 		_, fromFile := v.origins[name]
-		switch known, set := v.values[name]; {
+		known, set := v.values[name]
+		switch {
 		case assigns: // A variable has brought the equals sign.
 			if value != nil && *value != "" {
 				rest += "=" + v.hidden.Reveal(*value)
@@ -193,9 +194,12 @@ func (v *variables) settle(entries types.MappingWithEquals) types.MappingWithEqu
 			value = new(v.hide(name, rest))
 		case value == nil && set:
 			value = new(v.hide(name, known))
-		case value == nil:
-		case fromFile && known == *value, !v.written[*value] && !scalar.MatchString(*value):
-			value = new(v.hide(name, *value))
+		case value != nil:
+			repeatsEnvFile := fromFile && known == *value
+			unseenByHooks := !v.written[*value] && !scalar.MatchString(*value)
+			if repeatsEnvFile || unseenByHooks {
+				value = new(v.hide(name, *value))
+			}
 		}
 		out[name] = value
 	}
@@ -228,7 +232,8 @@ func (v *variables) readFile(f types.EnvFile, found map[string]convert.HiddenVal
 		return v.hidden.Reveal(value), set
 	}
 	for i, path := range jobspec.EnvFileNames(filepath.ToSlash(f.Path), v.options.Namespace) {
-		if (i > 0 || !bool(f.Required)) && !v.files.isFile(path) {
+		optional := i > 0 || !bool(f.Required)
+		if optional && !v.files.isFile(path) {
 			continue
 		}
 		text, err := v.files.readEnv(filepath.FromSlash(path))

@@ -18,7 +18,8 @@ func (r *Root) PackArtifact(ctx context.Context, source string, leftOut func(str
 	}
 	return ociarchive.PackArtifact(ctx, source, func(name string) bool {
 		base := path.Base(name)
-		omit := base == ".env" || strings.HasPrefix(base, ".env.") || r.hides(filepath.Join(source, name))
+		isEnvFile := base == ".env" || strings.HasPrefix(base, ".env.")
+		omit := isEnvFile || r.hides(filepath.Join(source, name))
 		if omit {
 			leftOut(name)
 		}

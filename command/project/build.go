@@ -109,12 +109,13 @@ func (b *Build) copyContext(ctx context.Context, dir string) error {
 			return errors.Join(err, ctx.Err())
 		}
 		ignored, invalid := b.ignored.MatchesOrParentMatches(name)
+		readableDir := err == nil && entry.IsDir()
 		switch {
 		case invalid != nil:
 			return fmt.Errorf("invalid %s: %w", ignoreFile, invalid)
 		case name == ignoreFile, entry.Name() == filepath.Base(b.temp): // The context may contain the copy.
 			return skip(entry)
-		case ignored && (err != nil || !entry.IsDir() || !b.hasExceptionBelow(name)):
+		case ignored && (!readableDir || !b.hasExceptionBelow(name)):
 			return skip(entry)
 		case b.root.hides(path):
 			if !ignored {
@@ -141,9 +142,13 @@ func skip(entry fs.DirEntry) error {
 // hasExceptionBelow reports whether a pattern that starts with ! could admit a file in an ignored directory.
 func (b *Build) hasExceptionBelow(dir string) bool {
 	return slices.ContainsFunc(b.ignored.Patterns(), func(p *patternmatcher.Pattern) bool {
+		if !p.Exclusion() {
+			return false
+		}
 		text := p.String()
-		return p.Exclusion() && (strings.HasPrefix(text, dir+string(filepath.Separator)) ||
-			strings.Contains(text, "**") || strings.ContainsAny(filepath.Dir(text), `*?[\`))
+		below := strings.HasPrefix(text, dir+string(filepath.Separator))
+		wildcardDir := strings.Contains(text, "**") || strings.ContainsAny(filepath.Dir(text), `*?[\`)
+		return below || wildcardDir
 	})
 }
 

@@ -27,8 +27,9 @@ func (r *Root) walk(ctx context.Context, source string, covered map[string]bool,
 	return filepath.Walk(source, func(file string, info fs.FileInfo, err error) error {
 		name, _ := filepath.Rel(source, file) // Walk only visits what is below source.
 		name = filepath.ToSlash(name)
-		_, hidden := covered[name]
-		hidden = name != "." && info != nil && (hidden || r.hides(file))
+		_, isCovered := covered[name]
+		isEntry := name != "." && info != nil
+		hidden := isEntry && (isCovered || r.hides(file))
 		switch {
 		case hidden && info.IsDir():
 			return filepath.SkipDir

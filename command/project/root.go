@@ -87,7 +87,10 @@ func Repository(dir string) string {
 func findRepository(dir string) (root string, found bool) {
 	homes := findHomes()
 	at, err := RealPath(dir)
-	for ; err == nil && !homes.include(at) && at != filepath.Dir(at); at = filepath.Dir(at) {
+	if err != nil {
+		return "", false
+	}
+	for ; !homes.include(at) && at != filepath.Dir(at); at = filepath.Dir(at) {
 		if _, err := os.Lstat(filepath.Join(at, ".git")); err == nil {
 			return at, true
 		}
@@ -112,7 +115,8 @@ func (r *Root) Resolve(path string) (string, error) {
 	if err == nil {
 		err = r.checkTracked(target)
 	}
-	if err != nil && r.tracked != nil && filepath.Base(path) == ".env" {
+	previewEnvFile := r.tracked != nil && filepath.Base(path) == ".env"
+	if err != nil && previewEnvFile {
 		if own, err := r.Resolve(filepath.Join(filepath.Dir(path), r.tracked.envFile)); err == nil {
 			return own, nil
 		}
@@ -177,7 +181,8 @@ func (r *Root) whyPrivateEntry(path string) string {
 
 // hides reports whether a walk through a permitted directory must leave out an entry.
 func (r *Root) hides(entry string) bool {
-	return (r.whyPrivateEntry(entry) != "" && !r.UserAllows(entry)) || r.checkTracked(entry) != nil
+	private := r.whyPrivateEntry(entry) != "" && !r.UserAllows(entry)
+	return private || r.checkTracked(entry) != nil
 }
 
 // Open opens a regular file. It refuses pipes and devices, because reading them may never end.
@@ -200,8 +205,11 @@ func CheckNamed(path string, allowed ...string) error {
 	r := New(".", allowed)
 	target, missing := RealPath(path) // The links to pipes in /dev/fd have no target.
 	typed, err := filepath.Abs(path)
-	if missing != nil || err != nil || r.UserAllows(target) || r.whyPrivate(r.dir, typed) != "" {
+	if missing != nil || err != nil {
 		return err
+	}
+	if r.UserAllows(target) || r.whyPrivate(r.dir, typed) != "" {
+		return nil // The user has allowed the target, or has openly named a private place.
 	}
 	if reason := r.whyPrivate(r.dir, target); reason != "" {
 		return &Refusal{Path: target, reason: reason}

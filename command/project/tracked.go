@@ -45,7 +45,7 @@ func (t *Tracked) Add(file string) {
 	}
 }
 
-// TakeLeftOut returns what the project has newly asked for in vain, relative to the repository.
+// TakeLeftOut returns the paths that the limit has newly refused, relative to the repository.
 func (t *Tracked) TakeLeftOut() (names []string) {
 	for _, path := range slices.Sorted(maps.Keys(t.leftOut)) {
 		if name, err := filepath.Rel(t.dir, path); err == nil && t.leftOut[path] {
@@ -62,13 +62,18 @@ func (r *Root) Limit(t *Tracked) { r.tracked = t }
 // checkTracked returns an error if the limit excludes target, and records it for TakeLeftOut.
 func (r *Root) checkTracked(target string) error {
 	t := r.tracked
-	if t == nil || t.paths[target] || !contains(t.dir, target) || filepath.Base(target) == t.envFile {
+	if t == nil || !contains(t.dir, target) {
 		return nil
 	}
-	// The user must name what is untracked, such as a build's output. Allowing ".." is meant for something else. The
-	// directories on the way to it come along, without their other files.
+	if t.paths[target] || filepath.Base(target) == t.envFile {
+		return nil
+	}
+	// The user can allow an untracked path, such as a build's output. The path must itself be untracked and inside the
+// repository, so allowing ".." doesn't count. Its parent directories are allowed too, but not their other files.
 	names := func(allowed string) bool {
-		return (contains(allowed, target) || contains(target, allowed)) && !t.paths[allowed] && contains(t.dir, allowed)
+		overlapsTarget := contains(allowed, target) || contains(target, allowed)
+		untracked := !t.paths[allowed] && contains(t.dir, allowed)
+		return overlapsTarget && untracked
 	}
 	if slices.ContainsFunc(r.allowed, names) {
 		return nil
