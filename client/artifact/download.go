@@ -124,7 +124,7 @@ func (d Dial) byName(ctx context.Context, _, address string) (net.Conn, error) {
 		return nil, &net.OpError{Op: "dial", Err: err}
 	}
 	for _, a := range addresses {
-		conn, failure := d.try(ctx, netip.AddrPortFrom(a.Unmap(), uint16(port)))
+		conn, failure := d.dialAddress(ctx, netip.AddrPortFrom(a.Unmap(), uint16(port)))
 		if failure == nil {
 			return conn, nil
 		}
@@ -135,7 +135,7 @@ func (d Dial) byName(ctx context.Context, _, address string) (net.Conn, error) {
 	return nil, err
 }
 
-func (d Dial) try(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
+func (d Dial) dialAddress(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
 	if !to.Addr().IsGlobalUnicast() { // Such an address means something else in every network.
 		return nil, refuse("%s is a loopback or link-local address: use another host, or a local path", to.Addr())
 	}

@@ -42,8 +42,8 @@ func MakeRoomForAgent(clientDir string) {
 	}
 }
 
-// take reserves the ballast's disk space. It tries only once.
-func (b *ballast) take(dir string, disk diskspace.Space) error {
+// reserve sets the ballast's disk space aside. It tries only once.
+func (b *ballast) reserve(dir string, disk diskspace.Space) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.taken || disk.InMemory || disk.Size == 0 {

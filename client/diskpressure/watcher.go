@@ -71,7 +71,7 @@ func (w *Watcher) Run(ctx context.Context) {
 			d := &w.disks[i]
 			space := w.measure(d)
 			if d.data && !d.low.Level.Exceeds(api.DiskLow) {
-				if err := w.ballast.take(ballastDir(w.cfg.Dir.Path()), space); err != nil {
+				if err := w.ballast.reserve(ballastDir(w.cfg.Dir.Path()), space); err != nil {
 					w.cfg.Log.Debug("failed to set room aside for a console", "error", err)
 				}
 			}

@@ -58,7 +58,7 @@ func (a *State) adopt(id api.ID, found []driver.Instance, p *Policy, now time.Ti
 	var latest *driver.Instance
 	for i := range found {
 		in := &found[i]
-		if known && !a.matches(in) {
+		if known && !a.ownsInstance(in) {
 			continue
 		}
 		if latest == nil || in.Handle.Key.Restarts > latest.Handle.Key.Restarts {
@@ -85,9 +85,9 @@ func (a *State) adopt(id api.ID, found []driver.Instance, p *Policy, now time.Ti
 	}
 }
 
-// matches reports whether an instance belongs to the current run or a later one. A later run exists if the agent
+// ownsInstance reports whether an instance belongs to the current run or a later one. A later run exists if the agent
 // crashed before it saved its state.
-func (a *State) matches(in *driver.Instance) bool {
+func (a *State) ownsInstance(in *driver.Instance) bool {
 	if a.Stage != StageUnknown || in.Handle.Key.Restarts < a.Status.Restarts {
 		return false
 	}

@@ -53,7 +53,7 @@ func (s *Store) Search(ctx context.Context, q rpc.LogSearch, live []Container) (
 	l := j.lost
 	lossAffectsSearch := l.Created >= q.Created && !l.Until.Before(q.Since)
 	if l.Cause != "" && lossAffectsSearch {
-		parts = append(parts, logmerge.Found{Entries: slices.Values([]api.LogEntry{s.describe(l)})})
+		parts = append(parts, logmerge.Found{Entries: slices.Values([]api.LogEntry{s.lossNotice(l)})})
 	}
 	for _, r := range x.runs(j.files, live) {
 		parts = append(parts, x.partsOf(ctx, r)...)
@@ -132,7 +132,7 @@ func (x *search) part(ctx context.Context, s *section) logmerge.Found {
 	return found
 }
 
-func (s *Store) describe(l loss) api.LogEntry {
+func (s *Store) lossNotice(l loss) api.LogEntry {
 	why := "could not be saved; see the agent's log"
 	switch limits := s.limits.Load(); l.Cause {
 	case causeAge:

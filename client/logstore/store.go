@@ -115,7 +115,7 @@ func (s *Store) load(name string) {
 	slices.SortFunc(j.files, byLast)
 	for _, path := range damaged {
 		if info, err := os.Stat(path); err == nil && len(j.files) > 0 {
-			j.lose(loss{j.files[len(j.files)-1].Created, info.ModTime(), causeCopy})
+			j.recordLoss(loss{j.files[len(j.files)-1].Created, info.ModTime(), causeCopy})
 			_ = s.saveLoss(name) // It is still reported from memory.
 		}
 		_ = os.Remove(path)
@@ -150,7 +150,7 @@ func (s *Store) Finish(ctx context.Context, c Container) error {
 	}
 	s.lock()
 	defer s.mu.Unlock()
-	s.job(c.Job).lose(loss{c.Created, time.Now(), causeCopy})
+	s.job(c.Job).recordLoss(loss{c.Created, time.Now(), causeCopy})
 	return errors.Join(err, s.saveLoss(c.Job))
 }
 
@@ -274,11 +274,11 @@ func (s *Store) dropOldest(j *jobLogs, why cause) error {
 	f := j.files[0]
 	j.files = j.files[1:]
 	j.bytes -= f.charge()
-	j.lose(loss{f.Created, f.Last, why})
+	j.recordLoss(loss{f.Created, f.Last, why})
 	return os.RemoveAll(s.pathOf(f))
 }
 
-func (j *jobLogs) lose(l loss) {
+func (j *jobLogs) recordLoss(l loss) {
 	created := max(l.Created, j.lost.Created)
 	if l.Until.After(j.lost.Until) {
 		j.lost = l

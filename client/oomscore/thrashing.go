@@ -18,32 +18,33 @@ const (
 	killPause = 5 * time.Second
 )
 
-// relief asks the kernel for a kill when the machine thrashes. The kernel picks and reports the victim as usual.
-type relief struct {
+// thrashingGuard asks the kernel for a kill when the machine thrashes. The kernel picks and reports the victim as
+// usual.
+type thrashingGuard struct {
 	proc string // the mount point
 	next time.Time
 }
 
 // check must only be called while a task is above its reservation, so that such a task is the victim.
-func (r *relief) check() {
-	if time.Now().Before(r.next) || !r.thrashing() {
+func (g *thrashingGuard) check() {
+	if time.Now().Before(g.next) || !g.thrashing() {
 		return
 	}
-	_ = os.WriteFile(filepath.Join(r.proc, "sysrq-trigger"), []byte("f"), 0o600) // Otherwise, it is up to the kernel.
-	r.next = time.Now().Add(killPause)
+	_ = os.WriteFile(filepath.Join(g.proc, "sysrq-trigger"), []byte("f"), 0o600) // Otherwise, it is up to the kernel.
+	g.next = time.Now().Add(killPause)
 }
 
-func (r *relief) thrashing() bool {
-	if r.read("pressure/memory")("avg10") < minStall {
+func (g *thrashingGuard) thrashing() bool {
+	if g.read("pressure/memory")("avg10") < minStall {
 		return false
 	}
-	memory := r.read("meminfo")
+	memory := g.read("meminfo")
 	return memory("MemAvailable:")+memory("SwapFree:") < min(memory("MemTotal:")/20, maxScarceKiB)
 }
 
 // read returns a function that finds the first number with a given name in a file, or 0.
-func (r *relief) read(file string) func(name string) float64 {
-	text, _ := os.ReadFile(filepath.Join(r.proc, file)) // Not every kernel reports pressure.
+func (g *thrashingGuard) read(file string) func(name string) float64 {
+	text, _ := os.ReadFile(filepath.Join(g.proc, file)) // Not every kernel reports pressure.
 	words := strings.Fields(strings.ReplaceAll(string(text), "=", " "))
 	return func(name string) (n float64) {
 		if i := slices.Index(words, name); i >= 0 && i+1 < len(words) {

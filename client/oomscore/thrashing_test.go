@@ -20,7 +20,7 @@ func TestOnlyAThrashingMachineAsksForAKill(t *testing.T) {
 		"swapping":                {2048, 20, 1024, "80.00", false},
 		"a large machine":         {65536, 1024, 0, "35.10", false},
 	} {
-		r := relief{proc: t.TempDir()}
+		r := thrashingGuard{proc: t.TempDir()}
 		err := os.CopyFS(r.proc, fstest.MapFS{
 			"pressure/memory": {Data: []byte("some avg10=" + c.stall + " avg60=1.00 total=9\nfull avg10=0.00\n")},
 			"meminfo": {Data: fmt.Appendf(nil, "MemTotal: %d kB\nMemAvailable: %d kB\nSwapFree: %d kB\n",

@@ -58,7 +58,7 @@ func (u *Updater) Run(ctx context.Context) {
 	var lookups sync.WaitGroup
 	defer lookups.Wait()
 	known := map[driver.Handle]*container{}
-	relief := relief{proc: "/proc"}
+	guard := thrashingGuard{proc: "/proc"}
 	for {
 		if len(known) == 0 {
 			select {
@@ -79,7 +79,7 @@ func (u *Updater) Run(ctx context.Context) {
 			exceeded = exceeded || c.score == priority.Expendable
 		}
 		if exceeded {
-			relief.check()
+			guard.check()
 		}
 	}
 }

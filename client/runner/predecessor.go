@@ -17,7 +17,7 @@ func (r *Loop) awaitsPredecessor(a *instance.Allocation) bool {
 		if old.ID() >= a.ID() || old.Ended() {
 			continue
 		}
-		if r.Task(old) == nil || !r.succeeds(a, old) {
+		if r.Task(old) == nil || !r.isSuccessor(a, old) {
 			continue
 		}
 		stopping := old.StopReason() != ""
@@ -33,8 +33,8 @@ func (r *Loop) awaitsPredecessor(a *instance.Allocation) bool {
 	return false
 }
 
-// succeeds reports whether a takes the place of old: in the same slot, under a task's new name, or as its console.
-func (r *Loop) succeeds(a, old *instance.Allocation) bool {
+// isSuccessor reports whether a takes the place of old: in the same slot, under a task's new name, or as its console.
+func (r *Loop) isSuccessor(a, old *instance.Allocation) bool {
 	slot := func(a *instance.Allocation) uint32 {
 		if o := r.Job(a).OneOff; o != nil {
 			return o.Slot

@@ -104,14 +104,14 @@ type turn struct {
 	job    string
 	cancel context.CancelFunc // cancels the call
 
-	state   turnState
-	granted chan struct{}
-	counted bool // it occupies a place in startPacer.turns
-	began   time.Time
-	timer   *time.Timer
-	waited  time.Duration // since the latest step
-	limit   time.Duration // of waited
-	said    api.Reason
+	state    turnState
+	granted  chan struct{}
+	counted  bool // it occupies a place in startPacer.turns
+	began    time.Time
+	timer    *time.Timer
+	waited   time.Duration // since the latest step
+	limit    time.Duration // of waited
+	reported api.Reason
 }
 
 func (t *turn) Take(ctx context.Context) error {
@@ -179,24 +179,24 @@ func (t *turn) tick(r *Loop) {
 	t.waited += turnTick
 	if t.counted && t.waited >= maxTurn {
 		t.driver.pacer.adapt(t.waited)
-		t.makeRoom()
+		t.leaveGate()
 	}
 	switch {
 	case t.state == turnQueued:
-		t.say(r, reason.AwaitTurn.New())
+		t.reportProgress(r, reason.AwaitTurn.New())
 	case !t.stuck():
-		t.say(r, reason.SlowStart.New(t.driver.Name()))
+		t.reportProgress(r, reason.SlowStart.New(t.driver.Name()))
 	default:
-		t.say(r, reason.StartStuck.New(t.driver.Name(), t.limit))
-		r.StepIfChanged(r.allocs[t.ref.ID], instance.CannotStart{Ref: t.ref, Reason: t.said})
+		t.reportProgress(r, reason.StartStuck.New(t.driver.Name(), t.limit))
+		r.StepIfChanged(r.allocs[t.ref.ID], instance.CannotStart{Ref: t.ref, Reason: t.reported})
 	}
 }
 
 func (t *turn) stuck() bool { return t.state >= turnActive && t.waited >= t.limit }
 
-func (t *turn) say(r *Loop, message api.Reason) {
-	if message != t.said {
-		t.said = message
+func (t *turn) reportProgress(r *Loop, message api.Reason) {
+	if message != t.reported {
+		t.reported = message
 		r.Send(t.ref, instance.Progress{Message: message})
 	}
 }
@@ -231,12 +231,12 @@ func (t *turn) end(started bool) {
 
 func (t *turn) release() {
 	delete(t.driver.pacer.launching, t)
-	t.said = ""
+	t.reported = ""
 	t.enter(turnNone)
-	t.makeRoom()
+	t.leaveGate()
 }
 
-func (t *turn) makeRoom() {
+func (t *turn) leaveGate() {
 	if t.counted {
 		t.counted = false
 		t.driver.pacer.turns.Leave(t.job)

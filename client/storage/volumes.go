@@ -29,7 +29,7 @@ func (s *Service) Volume(ctx context.Context, change model.VolumeChange) (*model
 	case model.VolumeCheckSeed:
 		return s.checkSeed(ctx, change)
 	case model.VolumeLook:
-		return s.look(change.Name, change.Subpath)
+		return s.inspectSubpath(change.Name, change.Subpath)
 	case model.VolumeMake, model.VolumeAccept:
 		if err := s.checkNameUnmounted(ctx, change.Name); err != nil {
 			return nil, err
@@ -50,8 +50,8 @@ func (s *Service) Volume(ctx context.Context, change model.VolumeChange) (*model
 	return done, err
 }
 
-// look performs model.VolumeLook. It follows no link out of the volume.
-func (s *Service) look(name, subpath string) (*model.VolumeDone, error) {
+// inspectSubpath performs model.VolumeLook. It follows no link out of the volume.
+func (s *Service) inspectSubpath(name, subpath string) (*model.VolumeDone, error) {
 	v := s.cfg.Node.Describe().Volume(name)
 	if v == nil {
 		return nil, api.Errorf(api.CodeNotFound, "volume %.80s is not available", name)

@@ -136,7 +136,7 @@ func (t *Tunnel) syncDevice(wanted peerSet) error {
 	clear(t.moved)
 	if fresh || !t.link.ready { // The kernel forgets its sessions when the interface goes down.
 		t.contacts = nil
-		t.greet(wanted)
+		t.startHandshakes(wanted)
 	} else {
 		t.observe(state.peers)
 	}
@@ -144,8 +144,9 @@ func (t *Tunnel) syncDevice(wanted peerSet) error {
 	return nil
 }
 
-// greet starts handshakes from a new device. Otherwise, peers would send into their old sessions for 15 seconds.
-func (t *Tunnel) greet(peers peerSet) {
+// startHandshakes contacts the peers from a new device. Otherwise, they would send into their old sessions for 15
+// seconds.
+func (t *Tunnel) startHandshakes(peers peerSet) {
 	greetAll := t.hadPeers && len(peers) <= fewPeers
 	for _, p := range peers {
 		if _, recent := t.saved.Recent[p.address]; recent || greetAll {

@@ -142,7 +142,7 @@ func (p process) read() (deviceState, error) {
 		case "public_key":
 			current = parseKey(value)
 		default:
-			state.peers[current] = state.peers[current].with(name, value)
+			state.peers[current] = state.peers[current].withField(name, value)
 		}
 	})
 	return state, err
@@ -154,8 +154,8 @@ func parseKey(text string) (key wgtypes.Key) {
 	return key
 }
 
-// with returns the peer with one field of the protocol set.
-func (p peer) with(name, value string) peer {
+// withField returns the peer with one field of the protocol set.
+func (p peer) withField(name, value string) peer {
 	number, _ := strconv.ParseInt(value, 10, 64)
 	switch name {
 	case "allowed_ip":

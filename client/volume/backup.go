@@ -39,11 +39,11 @@ func (b Backup) Files(ctx context.Context, dir string, pause PauseFunc) (*rpc.Ba
 	f := &fileBackup{Backup: b, dir: dir, pause: pause, spool: newSpool(b.Repository.Handler, b.Spool, abort)}
 	b.Repository.Handler = f.spool
 	var summary restic.Summary
-	err := f.spool.during(ctx, func() (err error) {
-		summary, err = b.Repository.BackUp(ctx, dir, f.passes)
+	err := f.spool.serveWhile(ctx, func() (err error) {
+		summary, err = b.Repository.BackUp(ctx, dir, f.runPasses)
 		return err
 	})
-	return complete(&f.result, summary, err)
+	return finishResult(&f.result, summary, err)
 }
 
 // fileBackup is a call to Files.
@@ -55,7 +55,7 @@ type fileBackup struct {
 	result rpc.BackupResult
 }
 
-func (f *fileBackup) passes(ctx context.Context, run *restic.Backup) error {
+func (f *fileBackup) runPasses(ctx context.Context, run *restic.Backup) error {
 	summary, err := f.livePass(ctx, run, f.Order.Parent, f.Order.ParentFlushed, f.Order.ParentFinished)
 	if err == nil && !f.Order.Policy.NoPause {
 		// Much may have changed during the upload. A second pass catches up at the disk's speed, which leaves little
@@ -128,7 +128,7 @@ func (b Backup) pass(stage api.VolumeBackupStage) restic.Pass {
 	}}
 }
 
-func complete(r *rpc.BackupResult, s restic.Summary, err error) (*rpc.BackupResult, error) {
+func finishResult(r *rpc.BackupResult, s restic.Summary, err error) (*rpc.BackupResult, error) {
 	if err != nil {
 		return nil, err
 	}

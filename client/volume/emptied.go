@@ -31,7 +31,7 @@ func (s *Store) CheckStart(name string, backedUp bool) error {
 		r.StartedEmpty = time.Now().UTC()
 	}
 	r.Emptied = refusal != nil
-	s.note(name, r)
+	s.saveObserved(name, r)
 	return refusal
 }
 
@@ -52,7 +52,7 @@ func (s *Store) noteFiles(name, dir string, hasFiles bool) {
 	}
 	changed := r.Filled != old.Filled || r.Emptied != old.Emptied || r.observed != old.observed
 	if r.unsaved || changed {
-		s.note(name, r)
+		s.saveObserved(name, r)
 	}
 }
 

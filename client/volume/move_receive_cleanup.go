@@ -27,7 +27,7 @@ type transfer struct {
 // overwrites data.
 func (s *Store) accept(c model.VolumeChange) error {
 	name := c.Name
-	if s.named(name) {
+	if s.isConfigured(name) {
 		return api.Errorf(api.CodeConflict,
 			"volume %s is defined in the node's configuration and must be removed there first",
 			name)
@@ -182,7 +182,7 @@ func (s *Store) discard(c model.VolumeChange) error {
 // retire deletes the source copy of a moved volume. Cube does not own the files in a statically configured volume, so
 // they stay as a replaced copy.
 func (s *Store) retire(c model.VolumeChange) error {
-	if s.named(c.Name) {
+	if s.isConfigured(c.Name) {
 		c.Step = model.VolumeMarkReplaced
 		return s.changeRecord(c)
 	}

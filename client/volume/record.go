@@ -79,7 +79,7 @@ func writeJSON(file string, v any) error {
 
 // records returns the map that has the volume's record, and the record's file.
 func (s *Store) records(name string) (_ map[string]record, file string) {
-	if s.named(name) {
+	if s.isConfigured(name) {
 		return s.hosted, s.path(hostPrefix + name)
 	}
 	return s.made, s.path(name) + ".json"
@@ -105,9 +105,9 @@ func (s *Store) write(name string, r record) error {
 	return nil
 }
 
-// note stores what the node has observed. If the write fails, for example on a full disk, it keeps the record in
-// memory, and Find writes it later.
-func (s *Store) note(name string, r record) {
+// saveObserved stores what the node has observed. If the write fails, for example on a full disk, it keeps the record
+// in memory, and Find writes it later.
+func (s *Store) saveObserved(name string, r record) {
 	if all, _ := s.records(name); s.write(name, r) != nil {
 		r.unsaved = true
 		all[name] = r
@@ -124,7 +124,7 @@ func (s *Store) loadHosted() (problems error) {
 		err := readJSON(s.path(hostPrefix+v.Name), &r)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
-			s.note(v.Name, record{CopyRecord: api.CopyRecord{ID: newID()}})
+			s.saveObserved(v.Name, record{CopyRecord: api.CopyRecord{ID: newID()}})
 		case err != nil:
 			problems = errors.Join(problems, fmt.Errorf("volume %s: failed to read %s: %w", v.Name,
 				s.path(hostPrefix+v.Name), err))

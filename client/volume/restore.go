@@ -64,7 +64,7 @@ func (s *Store) Restore(o rpc.RestoreOrder, fill FillFunc) error {
 		return err
 	}
 	t.total.Store(o.Size)
-	err = s.gather(&r, dir, func(dir string) error {
+	err = s.prepareFiles(&r, dir, func(dir string) error {
 		return fill(dir, func(written int64) { t.copied.Store(min(written, o.Size)) })
 	})
 	adopts := dir == "" && r.Source == ""
@@ -121,9 +121,9 @@ func (s *Store) planRestore(o rpc.RestoreOrder, dir string) (replacement, error)
 	return r, err
 }
 
-// gather gets the new files ready. If the restore works inside the volume, files can't be renamed to or from the trash,
-// so gather copies them. In that case, no instance uses the volume.
-func (s *Store) gather(r *replacement, dir string, fill func(dir string) error) (err error) {
+// prepareFiles gets the new files ready. If the restore works inside the volume, files can't be renamed to or from the
+// trash, so it copies them. In that case, no instance uses the volume.
+func (s *Store) prepareFiles(r *replacement, dir string, fill func(dir string) error) (err error) {
 	inside := filepath.Dir(r.Work) == dir
 	if inside && r.Trash != "" {
 		r.Old = s.trashPath(r.Trash, "old")
@@ -174,7 +174,7 @@ func (s *Store) awaitInstall(c model.VolumeChange, r replacement) error {
 
 // directory returns the real path of a volume that is configured or exists, and "" otherwise.
 func (s *Store) directory(name string) string {
-	if s.named(name) {
+	if s.isConfigured(name) {
 		return resolve(s.volume(name).Path)
 	}
 	if _, made := s.made[name]; made && s.exists(name) {
@@ -187,7 +187,7 @@ func (s *Store) directory(name string) string {
 // the store's directory. An instance could tamper with them there.
 func (s *Store) restoresInside(name string) bool {
 	dir := s.directory(name)
-	if dir == "" || s.named(name) {
+	if dir == "" || s.isConfigured(name) {
 		return dir != ""
 	}
 	var inner, outer unix.Stat_t
@@ -215,7 +215,7 @@ func (s *Store) workDir(name string) string {
 // acceptReplacement checks in advance for problems that would stop the replacement when it can no longer be undone.
 func (s *Store) acceptReplacement(o rpc.RestoreOrder, dir string) error {
 	name := o.Change.Name
-	if s.named(name) {
+	if s.isConfigured(name) {
 		usable, _ := s.guard.filter(s.static)
 		writable := slices.ContainsFunc(usable, func(v api.NodeVolume) bool {
 			return v.Name == name && !v.System && !v.ReadOnly

@@ -24,7 +24,7 @@ func RestoreScratch(dir string, o rpc.RestoreOrder, fill FillFunc) error {
 	if o.Log != nil {
 		size += int64(o.Log.End - o.Log.Start)
 	}
-	if crowds(size, free-size, total) {
+	if causesShortage(size, free-size, total) {
 		return api.Errorf(api.CodeTooLarge, "a copy of volume %s (%s) would leave less than 10%% of the disk free: choose another node with -node", o.Change.Name, api.FormatBytes(size))
 	}
 	return New(dir, nil, nil).Restore(o, fill)

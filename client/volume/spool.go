@@ -64,8 +64,8 @@ func newSpool(next http.Handler, path string, abort func(error)) *spool {
 	return &spool{next: next, path: path, abort: abort, statfs: unix.Statfs, files: map[string]*io.SectionReader{}}
 }
 
-// during makes the spool available while work runs. It aborts the backup if others come to need the disk.
-func (s *spool) during(ctx context.Context, work func() error) error {
+// serveWhile makes the spool available while work runs. It aborts the backup if others come to need the disk.
+func (s *spool) serveWhile(ctx context.Context, work func() error) error {
 	listing, err := s.request(ctx, http.MethodGet, "/index/", http.NoBody, 0)
 	if err != nil {
 		return err

@@ -35,7 +35,7 @@ func withSpool(t *testing.T,
 		s.inMemory = spoolMemory
 		s.holdsPacks.Store(true)
 		s.offline.Store(true)
-		err = s.during(ctx, func() error {
+		err = s.serveWhile(ctx, func() error {
 			serve(s, "POST", "/data/a", "orders")
 			if left, _ := os.ReadDir(dir); len(left) > 0 || uploaded != "" {
 				t.Errorf("a crash would leave %v, and the store has %q", left, uploaded)

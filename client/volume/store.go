@@ -79,7 +79,7 @@ func (s *Store) Find() ([]api.NodeVolume, error) {
 	for _, name := range slices.Sorted(maps.Keys(s.made)) {
 		until, gone := s.withdrawn[name]
 		switch {
-		case s.named(name):
+		case s.isConfigured(name):
 			err = errors.Join(err,
 				fmt.Errorf("volume %s is overridden by a volume with the same name in the agent configuration", name))
 		case !gone || !time.Now().Before(until):
@@ -183,7 +183,7 @@ func (s *Store) Missing(found []api.NodeVolume) (names []string) {
 
 func (s *Store) removalStep(c model.VolumeChange) (*model.VolumeDone, error) {
 	if _, ok := s.made[c.Name]; !ok {
-		if s.named(c.Name) {
+		if s.isConfigured(c.Name) {
 			return nil, api.Errorf(api.CodeConflict,
 				"volume %s is defined in the node's configuration and must be removed there", c.Name)
 		}
@@ -208,7 +208,7 @@ func (s *Store) removalStep(c model.VolumeChange) (*model.VolumeDone, error) {
 	return done, nil
 }
 
-func (s *Store) named(name string) bool {
+func (s *Store) isConfigured(name string) bool {
 	return slices.ContainsFunc(s.static, func(v api.NodeVolume) bool { return v.Name == name })
 }
 
@@ -288,7 +288,7 @@ func (s *Store) create(c model.VolumeChange) (*model.VolumeDone, error) {
 		}
 		return nil, api.Errorf(api.CodeConflict, "volume %s already exists on this node", c.Name)
 	}
-	if s.named(c.Name) {
+	if s.isConfigured(c.Name) {
 		return nil, api.Errorf(api.CodeConflict, "volume %s already exists in this node's configuration", c.Name)
 	}
 	if err := s.checkLimits(c); err != nil {

@@ -106,9 +106,9 @@ func noRoom(cause error) error {
 	return api.Errorf(api.CodeConflict, "the node's trash has no room for the current data (%w). Make room, or add -no-undo to delete that data for good. For an import, first use 'cube volume delete -no-undo'", cause)
 }
 
-// crowds reports whether keeping size bytes is to blame for a disk that is short of space. free is the space that
-// would be left. A disk is short of space if less than a tenth is free.
-func crowds(size, free, total int64) bool {
+// causesShortage reports whether keeping size bytes is to blame for a disk that is short of space. free is the space
+// that would be left. A disk is short of space if less than a tenth is free.
+func causesShortage(size, free, total int64) bool {
 	short := free < total/10
 	enoughIfDeleted := free+size >= total/10
 	return short && (enoughIfDeleted || size > free)
@@ -125,7 +125,7 @@ func checkRoom(dir, path string, copied bool) error {
 	if copied {
 		free -= size
 	}
-	if crowds(size, free, int64(disk.Blocks)*int64(disk.Bsize)) {
+	if causesShortage(size, free, int64(disk.Blocks)*int64(disk.Bsize)) {
 		return noRoom(fmt.Errorf("its %s would leave less than 10%% of the disk free", api.FormatBytes(size)))
 	}
 	return nil

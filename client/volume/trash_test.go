@@ -92,7 +92,7 @@ func TestOnlyDataThatCrowdsTheDiskAsks(t *testing.T) {
 		size, free int64 // of 1,000
 		want       bool
 	}{{400, 100, false}, {20, 90, true}, {1, 50, false}, {30, 20, true}, {30, -10, true}} {
-		if got := crowds(c.size, c.free, 1000); got != c.want {
+		if got := causesShortage(c.size, c.free, 1000); got != c.want {
 			t.Errorf("%+v: got %t", c, got)
 		}
 	}

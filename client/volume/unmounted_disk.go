@@ -18,7 +18,7 @@ func (s *Store) BeginBackup(v api.NodeVolume) error {
 	defer s.mu.Unlock()
 	if r := s.record(v.Name); r.Filled && !r.BackedUp {
 		r.BackedUp = true
-		s.note(v.Name, r)
+		s.saveObserved(v.Name, r)
 	}
 	if err := expectMounted(resolve(v.Path), s.path(mountPrefix+v.Name)); err != nil {
 		return err

@@ -143,9 +143,9 @@ func (v *variables) resolve(p *types.Project) error {
 	maps.Copy(v.values, p.Environment) // The project's name has been added.
 	for _, name := range p.ServiceNames() {
 		s := p.Services[name]
-		s.Environment = v.settle(s.Environment)
+		s.Environment = v.revealNames(s.Environment)
 		if s.Build != nil {
-			s.Build.Args = v.settle(s.Build.Args)
+			s.Build.Args = v.revealNames(s.Build.Args)
 		}
 		var labelFiles []types.EnvFile
 		for _, path := range s.LabelFiles {
@@ -159,7 +159,7 @@ func (v *variables) resolve(p *types.Project) error {
 		if err != nil {
 			return err
 		}
-		maps.Copy(labels, v.settle(s.Labels.ToMappingWithEquals()).ToMapping())
+		maps.Copy(labels, v.revealNames(s.Labels.ToMappingWithEquals()).ToMapping())
 		s.Labels = types.Labels(labels)
 		s.Environment = env.ToMappingWithEquals().OverrideBy(s.Environment)
 		p.Services[name] = s
@@ -177,8 +177,8 @@ func (v *variables) resolve(p *types.Project) error {
 	return nil
 }
 
-// settle returns the entries with visible names. It hides the values of those that only name a variable.
-func (v *variables) settle(entries types.MappingWithEquals) types.MappingWithEquals {
+// revealNames returns the entries with visible names. It hides the values of those that only name a variable.
+func (v *variables) revealNames(entries types.MappingWithEquals) types.MappingWithEquals {
 	scalar := regexp.MustCompile(`^(\d{1,5}|true|false)$`) // YAML's numbers and booleans pass no hook.
 	out := types.MappingWithEquals{}
 	for _, key := range slices.Sorted(maps.Keys(entries)) {

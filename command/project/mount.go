@@ -113,7 +113,7 @@ func (p *mountPacker) add(file, name string, info fs.FileInfo) error {
 		h.Linkname = filepath.ToSlash(target)
 		return p.archive.WriteHeader(h)
 	}
-	secret, err := p.secrets.take(file, name, info)
+	secret, err := p.secrets.addIfSecret(file, name, info)
 	switch {
 	case err != nil:
 		return err

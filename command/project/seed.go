@@ -110,7 +110,7 @@ func (s *Seed) readEntry(name string, info fs.FileInfo, secrets *secretFiles, sa
 	if s.size > seed.MaxBytes && e.Size > maxCompared {
 		return e, nil
 	}
-	secret, err := secrets.take(file, name, info)
+	secret, err := secrets.addIfSecret(file, name, info)
 	if err != nil {
 		return e, err
 	}
