@@ -226,7 +226,9 @@ func (l *Loop) recordOutcome(err error, written bool) {
 		l.status.Error = err.Error()
 	}
 	// If only a layer or a deletion failed, more backups of the state would just add files.
-	if _, layers := errors.AsType[layersError](err); err != nil && !written && !layers {
+	_, layersFailed := errors.AsType[layersError](err)
+	stateBackedUp := written || layersFailed
+	if err != nil && !stateBackedUp {
 		l.due = time.Now().Add(retryDelay)
 		l.onlyLayers = false
 	}

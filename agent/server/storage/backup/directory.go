@@ -113,22 +113,30 @@ func (d *directory) List(ctx context.Context) ([]string, error) {
 // Files also removes abandoned temporary files, because no caller ever sees them.
 func (d *directory) Files(ctx context.Context, folder string) ([]File, error) {
 	return inDirectory(ctx, d, func(root *os.Root) (files []File, _ error) {
-		err := fs.WalkDir(root.FS(), path.Clean(folder), func(name string, e fs.DirEntry, err error) error {
+		visit := func(name string, e fs.DirEntry, err error) error {
 			var info fs.FileInfo
 			if err == nil {
 				info, err = e.Info()
 			}
 			switch {
 			case errors.Is(err, fs.ErrNotExist):
+				return nil
 			case err != nil:
 				return err
 			case len(files) == maxFiles:
 				return errTooManyFiles
 			case !info.Mode().IsRegular():
+				return nil
 			case !strings.HasPrefix(e.Name(), atomicfile.TempPrefix):
 				files = append(files, File{Name: name, Size: info.Size()})
 			case time.Since(info.ModTime()) > abandonedAfter:
 				_ = root.Remove(name) // The disk may be read-only.
+			}
+			return nil
+		}
+		err := fs.WalkDir(root.FS(), path.Clean(folder), func(name string, e fs.DirEntry, err error) error {
+			if err := visit(name, e, err); err != nil {
+				return err
 			}
 			stall.Progress(ctx)
 			return context.Cause(ctx)
@@ -167,12 +175,13 @@ func (d *directory) Open(ctx context.Context, name string, offset, length int64)
 			return nil, err
 		}
 		info, err := f.Stat()
-		if err == nil && offset > 0 && offset >= info.Size() {
-			err = errTooShort
-		}
 		if err != nil {
 			f.Close()
 			return nil, err
+		}
+		if offset > 0 && offset >= info.Size() {
+			f.Close()
+			return nil, errTooShort
 		}
 		if length <= 0 {
 			length = info.Size()

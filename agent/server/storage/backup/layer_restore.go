@@ -83,7 +83,8 @@ func (s *Service) FindLayer(ctx context.Context, l images.Layer, save func(io.Re
 	if s.lostLayers.has(id) {
 		return notFound
 	}
-	switch err := readLayer(ctx, s.Targets(), s.replica.ClusterID(), key, l, save); {
+	err = readLayer(ctx, s.Targets(), s.replica.ClusterID(), key, l, save)
+	switch {
 	case err == nil, api.CodeOf(err) == api.CodeTooLarge:
 		return err
 	case isLost(err):

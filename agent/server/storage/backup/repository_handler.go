@@ -172,8 +172,11 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := untilStalled(r.Context(), transferTimeout)
 	defer cancel()
 	err := h.serve(ctx, w, r)
-	switch refused, isRefusal := errors.AsType[refusal](err); {
-	case err == nil:
+	if err == nil {
+		return
+	}
+	refused, isRefusal := errors.AsType[refusal](err)
+	switch {
 	case errors.Is(err, errNoSuchFile):
 		w.WriteHeader(http.StatusNotFound)
 	case errors.Is(err, errInterrupted), r.Context().Err() != nil:
@@ -188,7 +191,8 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (h *Handler) serve(ctx context.Context, w http.ResponseWriter, r *http.Request) error {
-	if r.URL.Path == "/" && r.Method == http.MethodPost && h.access == FullAccess {
+	createsRepository := r.URL.Path == "/" && r.Method == http.MethodPost
+	if createsRepository && h.access == FullAccess {
 		return nil // This creates the repository's folders, which a Store does as needed.
 	}
 	var f repositoryFile
@@ -253,7 +257,8 @@ func (h *Handler) nameOf(f repositoryFile) string {
 
 // destinationOf returns where the client's upload of a valid file goes.
 func (h *Handler) destinationOf(f repositoryFile) string {
-	if h.access == AppendOnly && (f.kind == "index" || f.kind == "snapshots") {
+	isMetadata := f.kind == "index" || f.kind == "snapshots"
+	if h.access == AppendOnly && isMetadata {
 		return path.Join(h.folder, IncomingFolder, f.kind+"-"+f.id)
 	}
 	return h.nameOf(f)
@@ -354,7 +359,10 @@ func (h *Handler) recordRead(err error) {
 	defer h.mu.Unlock()
 	if err == nil {
 		h.brokenReads = 0
-	} else if h.brokenReads++; h.brokenReads == maxBrokenReads {
+		return
+	}
+	h.brokenReads++
+	if h.brokenReads == maxBrokenReads {
 		h.fail(fmt.Errorf("failed to read from the store: %w", err))
 	}
 }
@@ -368,13 +376,14 @@ func (h *Handler) write(ctx context.Context, f repositoryFile, body io.Reader) e
 		return refusal("it has added too many small files")
 	}
 	content := &upload{body: body, id: f.id, maxSize: maxSize, sum: sha256.New()}
-	switch size, err := h.store.Size(ctx, h.nameOf(f)); {
-	case errors.Is(err, fs.ErrNotExist):
-	case err != nil:
+	size, err := h.store.Size(ctx, h.nameOf(f))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
-	case f.kind == "config":
-		return refusal("the repository already exists")
-	default: // restic repeats an upload if it misses the response.
+	}
+	if err == nil { // The file exists. restic repeats an upload if it misses the response.
+		if f.kind == "config" {
+			return refusal("the repository already exists")
+		}
 		_, err = io.Copy(io.Discard, content)
 		if err == nil && content.size != size {
 			return fmt.Errorf("%w: %s file %.10s has the wrong size", ErrDamaged, f.kind, f.id)
@@ -396,7 +405,10 @@ func (h *Handler) write(ctx context.Context, f repositoryFile, body io.Reader) e
 func (h *Handler) tooManyFiles() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.access != FullAccess && (len(h.locks) >= maxLocks || h.files >= maxSmallFiles+h.added>>20)
+	if h.access == FullAccess {
+		return false
+	}
+	return len(h.locks) >= maxLocks || h.files >= maxSmallFiles+h.added>>20
 }
 
 func (h *Handler) recordWrite(f repositoryFile, size int64) {

@@ -11,11 +11,15 @@ import (
 func expired(before []entry, s series, keep int) (files []string) {
 	kept := 1 // the new backup
 	for _, e := range before {
-		switch {
-		case e.series != s, e.foreign, e.verified() && !e.authentic:
-		case e.verified() && kept < keep:
+		if e.series != s || e.foreign {
+			continue
+		}
+		if e.verified() && !e.authentic {
+			continue
+		}
+		if e.verified() && kept < keep {
 			kept++
-		default:
+		} else {
 			files = append(files, e.files...) // The manifest sorts first, so it is deleted before the snapshot.
 		}
 	}

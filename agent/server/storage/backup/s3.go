@@ -113,8 +113,11 @@ func bucketLookup(endpoint url.URL, bucket string) minio.BucketLookupType {
 	others := []string{".myqcloud.com", ".myhuaweicloud.com", ".volces.com", ".cwobject.com"}
 	wanted := s3utils.IsVirtualHostSupported(endpoint, bucket) ||
 		slices.ContainsFunc(others, func(domain string) bool { return strings.HasSuffix("."+endpoint.Host, domain) })
+	if !wanted {
+		return minio.BucketLookupPath
+	}
 	// A wildcard certificate only covers one label.
-	if wanted && s3utils.CheckValidBucketNameStrict(bucket) == nil && !strings.Contains(bucket, ".") {
+	if s3utils.CheckValidBucketNameStrict(bucket) == nil && !strings.Contains(bucket, ".") {
 		return minio.BucketLookupDNS
 	}
 	return minio.BucketLookupPath
@@ -205,7 +208,8 @@ func (s *s3) Open(ctx context.Context, name string, offset, length int64) (body 
 	if _, err := fmt.Sscanf(header.Get("Content-Range"), "bytes %d-%d/%d", &first, &last, &size); err != nil {
 		size = info.Size
 	}
-	if first != offset || size < 0 || (length > 0 && info.Size > length) {
+	tooLong := length > 0 && info.Size > length
+	if first != offset || size < 0 || tooLong {
 		body.Close()
 		return nil, 0, errors.New("the store doesn't support reading a part of a file")
 	}
@@ -259,7 +263,8 @@ func (s *s3) do(ctx context.Context, transport http.RoundTripper, operation func
 	}
 	// By default, minio-go switches to AWS's dual-stack hosts, which a firewall may not allow.
 	client.SetS3EnableDualstack(strings.Contains(s.host, ".dualstack."))
-	switch err := operation(client); {
+	err = operation(client)
+	switch {
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
@@ -300,10 +305,13 @@ type downloadTransport struct{ next http.RoundTripper }
 
 func (t downloadTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	resp, err := t.next.RoundTrip(r)
-	if err == nil && resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusPartialContent {
+	if err != nil {
+		return resp, err
+	}
+	if resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusPartialContent {
 		resp.Body = http.MaxBytesReader(nil, resp.Body, maxResponse)
 	}
-	return resp, err
+	return resp, nil
 }
 
 // listTransport checks the pages of one listing. minio-go would ask for pages forever, and can mistake a web page for

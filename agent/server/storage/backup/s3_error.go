@@ -49,8 +49,9 @@ func refusalText(r minio.ErrorResponse, k keys, region string) string {
 	} else {
 		text += http.StatusText(r.StatusCode)
 	}
+	otherRegion := r.Region != "" && r.Region != region
 	switch {
-	case r.Region != "" && r.Region != region && r.StatusCode <= http.StatusBadRequest:
+	case otherRegion && r.StatusCode <= http.StatusBadRequest:
 		return fmt.Sprintf(`%s: the bucket is in region %.40q: check region and the host in "to"`, text,
 			k.redact(r.Region))
 	case r.StatusCode/100 == 3:

@@ -49,7 +49,8 @@ func readProfiles(path string) (map[string]profile, error) {
 			continue
 		}
 		name, value, ok := strings.Cut(strings.TrimPrefix(line, "export "), "=")
-		if !ok || line[0] == '#' || line[0] == ';' {
+		comment := strings.HasPrefix(line, "#") || strings.HasPrefix(line, ";")
+		if !ok || comment {
 			continue
 		}
 		name = strings.ToLower(strings.TrimSpace(name))
@@ -74,7 +75,8 @@ func sharedProfileKeys(cc *credentials.CredContext) (keys, error) {
 	for _, path := range files {
 		profiles, err := readProfiles(path)
 		// The sandbox of a server hides home directories.
-		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) {
+		hidden := errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission)
+		if err != nil && !hidden {
 			return keys{}, fmt.Errorf("AWS profile %q: %v", name, err)
 		}
 		if p := profiles[name]; p != nil {

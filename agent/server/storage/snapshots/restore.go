@@ -89,8 +89,11 @@ func (s *Service) Restore(ctx context.Context, backup string, r io.Reader, o api
 // One that is still on hold may be replaced, because it can be the wrong one.
 func (s *Service) CheckEmpty(cluster string) error {
 	now := s.replica.Snapshot()
+	if now.Held() {
+		return nil
+	}
 	used := len(slices.Collect(now.Jobs()))+len(slices.Collect(now.Secrets())) > 0
-	if !now.Held() && (used || now.ClusterID() == cluster) {
+	if used || now.ClusterID() == cluster {
 		return api.Errorf(api.CodeInvalid, "this cluster is in use, and a backup can only be restored on new servers without jobs or secrets. To undo a change, see 'cube task revert -h'. To start over, see 'cube operator backup restore -h'")
 	}
 	return nil
@@ -194,9 +197,11 @@ func (s *Service) storesAfterRestore(saved *fsm.Snapshot, given []api.BackupStor
 	stores := slices.Clone(saved.Settings().Backups)
 	for _, b := range keyring.SealSettings(key, &api.Settings{Backups: given}).Backups {
 		i := slices.IndexFunc(stores, func(o api.BackupStore) bool { return o.To == b.To })
-		lost := b.AccessKeyID != "" && b.SecretAccessKey == ""
+		secretLost := b.AccessKeyID != "" && b.SecretAccessKey == ""
+		if secretLost {
+			continue
+		}
 		switch {
-		case lost:
 		case i >= 0:
 			b.Every, b.Keep = stores[i].Every, stores[i].Keep
 			stores[i] = b

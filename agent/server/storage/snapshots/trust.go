@@ -67,8 +67,11 @@ func mergeTrust(current, saved *fsm.TrustState) {
 		position[m.ID] = i
 	}
 	for _, m := range saved.Members {
-		switch i, known := position[m.ID]; {
-		case m.Role == api.RoleServer:
+		if m.Role == api.RoleServer {
+			continue
+		}
+		i, known := position[m.ID]
+		switch {
 		case !known:
 			current.Members = append(current.Members, m)
 		case m.Revoked:

@@ -59,7 +59,10 @@ func (s *Service) selectSources(p *api.Permissions, name, instance string) (sele
 	}
 	all, _ := findSources(s.replica.Snapshot())
 	for _, v := range all {
-		if p.Sees(v.job.Name) && matches(name, v.job.Namespace(), v.Volume) && matchesInstance(instance, v.instance()) {
+		if !p.Sees(v.job.Name) {
+			continue
+		}
+		if matches(name, v.job.Namespace(), v.Volume) && matchesInstance(instance, v.instance()) {
 			selected = append(selected, v)
 		}
 	}
@@ -185,7 +188,7 @@ func (s *Service) verify(ctx context.Context, m *manifest) error {
 	return s.withRunOf(ctx, m, func(r *run) error { return r.verify(ctx, m.repository) })
 }
 
-// withRunOf works on the repository of m, and tells the row of the volume that has its data, if there is one.
+// withRunOf works on the repository of m. If a volume has the data of m, it records the results in that volume's row.
 func (s *Service) withRunOf(ctx context.Context, m *manifest, synced func(*run) error) error {
 	to := m.repository.store
 	work := func(r *run) error {
@@ -196,8 +199,14 @@ func (s *Service) withRunOf(ctx context.Context, m *manifest, synced func(*run) 
 	}
 	for _, v := range s.replica.Snapshot().BackedUpVolumes() {
 		status, ok := v.Store(to.to)
-		if ok && v.Volume == m.Volume && v.Lineage == m.Lineage &&
-			(status.Repository == "" || strings.HasPrefix(status.Repository, m.namespace()+"/")) {
+		if !ok {
+			continue
+		}
+		sameData := v.Volume == m.Volume && v.Lineage == m.Lineage
+		if !sameData {
+			continue
+		}
+		if status.Repository == "" || strings.HasPrefix(status.Repository, m.namespace()+"/") {
 			return s.withRun(ctx, v, m.namespace(), to, work)
 		}
 	}
@@ -210,14 +219,15 @@ func (s *Service) withRunOf(ctx context.Context, m *manifest, synced func(*run) 
 func verifyError(p *api.Permissions, all []*manifest, m *manifest, err error) error {
 	advice := ""
 	newest := where(all, func(o *manifest) bool { return o.Instance == m.Instance && o.To == m.To })[0]
-	switch {
-	case !isDamage(err):
-	case newest == m:
-		advice = ". To store a fresh copy, run 'cube volume backup now " + m.fullName() + "'"
-	case p.SeesAll():
-		advice = ". Newer backups are intact. To give up the old ones, delete " + m.repository.folder() + " there"
-	default:
-		advice = ". Newer backups are intact"
+	if isDamage(err) {
+		switch {
+		case newest == m:
+			advice = ". To store a fresh copy, run 'cube volume backup now " + m.fullName() + "'"
+		case p.SeesAll():
+			advice = ". Newer backups are intact. To give up the old ones, delete " + m.repository.folder() + " there"
+		default:
+			advice = ". Newer backups are intact"
+		}
 	}
 	return api.Errorf(api.CodeConflict, "backups of %s up to %.8s in %s: %v%s", m.Instance, m.ID, m.To,
 		errorFor(p, err), advice)

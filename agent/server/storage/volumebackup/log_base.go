@@ -2,7 +2,6 @@ package volumebackup
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,7 +55,7 @@ func (s *Service) logPool(to string) *share.ByRoot {
 	return pool.(*share.ByRoot)
 }
 
-// logPosition returns where a database's log is now. It has some patience with a database that is starting.
+// logPosition returns where a database's log is now. It waits up to logPatience for a database that is starting.
 func (r *run) logPosition(ctx context.Context) (logBase, error) {
 	asked, deadline := r.now(), time.Now().Add(logPatience)
 	last := failure("the database does not respond")
@@ -64,7 +63,8 @@ func (r *run) logPosition(ctx context.Context) (logBase, error) {
 		f := r.follower()
 		if f == nil && r.now().Sub(asked) > 3*passInterval { // The loop would have started one by now.
 			return logBase{}, errVolumeChanged()
-		} else if f == nil {
+		}
+		if f == nil {
 			signal.Pause(ctx, passInterval/4)
 			continue
 		}
@@ -91,7 +91,8 @@ func (r *run) logPosition(ctx context.Context) (logBase, error) {
 // beginBase notes where the log is before a backup. The result makes the finished backup a base, or sets r.logError.
 // The backup is good either way. system is 0 if the database has not answered.
 func (r *run) beginBase(ctx context.Context, from *source) (system uint64, finish func(*manifest)) {
-	if from.policy.Continuous == "" || !from.active || from.lent {
+	ownerRuns := from.active && !from.lent
+	if from.policy.Continuous == "" || !ownerRuns {
 		return 0, func(*manifest) {}
 	}
 	before, err := r.logPosition(ctx)
@@ -110,8 +111,11 @@ func (r *run) finishBase(ctx context.Context, m *manifest, before logBase) (*log
 	}
 	b.Start = before.End.Page()
 	control, err := m.readControl(ctx, b.Directory)
-	if err != nil || b.Archive != before.Archive || !pgwal.WillReplay(control, b.System) {
-		return nil, cmp.Or(err, failure("the database or its log was interrupted during the backup: try again"))
+	if err != nil {
+		return nil, err
+	}
+	if b.Archive != before.Archive || !pgwal.WillReplay(control, b.System) {
+		return nil, failure("the database or its log was interrupted during the backup: try again")
 	}
 	return &b, nil
 }
@@ -135,21 +139,31 @@ func (c *controlFile) Write(p []byte) (int, error) {
 	return c.content.Write(p)
 }
 
-// baseDue reports whether a log that works needs a backup before the schedule brings one. Each pauses the database, so
-// a log that keeps breaking gets them less and less often.
+// baseDue reports whether a working log needs a base backup before the next scheduled backup. Each backup pauses the
+// database, so a log that keeps breaking gets them less and less often.
 func (s *Service) baseDue(v fsm.BackedUpVolume, from *source, row fsm.VolumeStore) bool {
 	f := s.follower(logKeyOf(v, row.To))
-	if f == nil || from == nil || !from.active || row.StartedOver() {
+	if f == nil || from == nil {
 		return false
 	}
-	if row.Log.Archive == "" || !row.Log.Until.IsZero() ||
-		(row.Bases.Archive == row.Log.Archive && row.Bases.Latest) || from.check(s.replica.Snapshot()) != nil {
+	if !from.active || row.StartedOver() {
+		return false
+	}
+	logCurrent := row.Log.Archive != "" && row.Log.Until.IsZero()
+	hasBase := row.Bases.Archive == row.Log.Archive && row.Bases.Latest
+	if !logCurrent || hasBase {
+		return false
+	}
+	if from.check(s.replica.Snapshot()) != nil {
 		return false
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.last.err == nil && !f.last.started.IsZero() &&
-		s.replica.Time().Sub(f.lastBase) >= backoff.Delay(quietRetry, row.Every, max(f.bases-1, row.Failures))
+	lastRoundWorked := f.last.err == nil && !f.last.started.IsZero()
+	if !lastRoundWorked {
+		return false
+	}
+	return s.replica.Time().Sub(f.lastBase) >= backoff.Delay(quietRetry, row.Every, max(f.bases-1, row.Failures))
 }
 
 // countBase notes an attempt that baseDue has asked for.
@@ -169,7 +183,10 @@ func (s *Service) countBase(v fsm.BackedUpVolume, row fsm.VolumeStore) {
 // last one before the data shrank, don't keep the log of all the time since.
 func oldestBase(backups []*manifest, archive string, now time.Time) (oldest *manifest) {
 	for _, m := range backups {
-		if m.Log != nil && m.Log.Archive == archive && (oldest == nil || m.Expires.After(now)) {
+		if m.Log == nil || m.Log.Archive != archive {
+			continue
+		}
+		if oldest == nil || m.Expires.After(now) {
 			oldest = m
 		}
 	}
@@ -188,7 +205,7 @@ func archivesOf(backups []*manifest) (names []string) {
 
 func (r *run) logBases() fsm.LogBases {
 	present := where(r.backups, func(m *manifest) bool {
-		return !m.Foreign && !m.Damaged && m.Lineage == r.volume.Lineage && m.Restore == r.volume.Restore
+		return m.hasPresentData(r.volume) && !m.Damaged
 	})
 	names := archivesOf(present)
 	if len(names) == 0 {
@@ -243,8 +260,11 @@ func (r *run) trimLogs(ctx context.Context, repo repository, before []*manifest)
 	for i := 0; i < len(names) && err == nil; i++ {
 		var x walarchive.Index
 		x, err = r.store.archive(names[i]).List(ctx)
-		switch base := oldestBase(r.backups, names[i], r.now()); {
-		case err != nil:
+		if err != nil {
+			return err
+		}
+		base := oldestBase(r.backups, names[i], r.now())
+		switch {
 		case base != nil:
 			err = x.Trim(ctx, base.Log.Start)
 		case names[i] != r.currentArchive():

@@ -47,9 +47,14 @@ func logKeyOf(v fsm.BackedUpVolume, to string) logKey {
 // followLogs starts a follower for each log that has work to do.
 func (s *Service) followLogs(ctx context.Context, running *sync.WaitGroup, v fsm.BackedUpVolume, from *source) {
 	for _, store := range v.Stores {
-		key, on := logKeyOf(v, store.To), from != nil && from.policy.Continuous != ""
-		if s.follower(key) != nil || (on && !from.active && !store.Log.Until.IsZero()) ||
-			(!on && store.Log == (fsm.VolumeLog{System: store.Log.System})) {
+		key := logKeyOf(v, store.To)
+		if s.follower(key) != nil {
+			continue
+		}
+		continuous := from != nil && from.policy.Continuous != ""
+		ended := continuous && !from.active && !store.Log.Until.IsZero()
+		turnedOff := !continuous && store.Log == (fsm.VolumeLog{System: store.Log.System})
+		if ended || turnedOff {
 			continue
 		}
 		f := &follower{service: s, key: key, log: store.Log, began: s.replica.Time(), wake: make(chan struct{}, 1)}
@@ -127,8 +132,10 @@ func (f *follower) find() (v fsm.BackedUpVolume, from *source, ok bool) {
 func runningWriter(state *fsm.Snapshot, node, volume, task string) model.AllocationRow {
 	for _, b := range state.VolumeBindingsOn(node, volume) {
 		for row := range state.JobRows(b.Job) {
-			if !b.Borrowed && row.Node == node && row.Task == task && row.Phase == api.PhaseRunning &&
-				mounts(state, row, volume) {
+			if b.Borrowed || row.Phase != api.PhaseRunning {
+				continue
+			}
+			if row.Node == node && row.Task == task && mounts(state, row, volume) {
 				return row
 			}
 		}
@@ -352,12 +359,14 @@ func locator(state *fsm.Snapshot, from *source) func(string) string {
 				mount, part = n.Volume(r.Source).Path+"/", ""
 			}
 			rest, inside := strings.CutPrefix(directory, mount)
+			deepest := inside && len(mount) > longest
+			belowDirectory := !inside && strings.HasPrefix(mount, directory)
 			switch {
-			case inside && len(mount) > longest && r.Source == from.Volume:
+			case deepest && r.Source == from.Volume:
 				inVolume, longest = path.Join(".", part, rest), len(mount)
-			case inside && len(mount) > longest:
+			case deepest:
 				inVolume, longest = "", len(mount)
-			case !inside && strings.HasPrefix(mount, directory) && !r.Reads() && r.Seed == nil:
+			case belowDirectory && !r.Reads() && r.Seed == nil:
 				return ""
 			}
 		}
@@ -456,10 +465,14 @@ func (f *follower) report() bool {
 	_ = f.change(func(*fsm.VolumeLog) {}) // The next call tries again.
 	v, from, _ := f.find()
 	row, _ := v.Store(f.key.to)
-	if from != nil && from.row.ID != 0 && !from.row.Wanted() { // These are the last chances before it stops.
+	if from == nil {
+		return false
+	}
+	running := from.row.ID != 0
+	if running && !from.row.Wanted() { // The instance is about to stop, so copy its log while that is possible.
 		f.triggerRound()
 	}
-	return from != nil && (from.active || from.row.ID != 0 || row.Log.Until.IsZero())
+	return from.active || running || row.Log.Until.IsZero()
 }
 
 // change edits the log, and brings the row up to date.
@@ -494,8 +507,9 @@ func (f *follower) health(row fsm.VolumeStore, now time.Time) fsm.VolumeLog {
 	l := f.log
 	l.On = true
 	l.Starting = l.Starting || !l.Slot
+	noRoundYet := f.stored.IsZero() && f.last.started.IsZero()
 	switch {
-	case f.stored.IsZero() && f.last.started.IsZero() && now.Sub(f.began) <= api.MaxLogLag: // The leader is new.
+	case noRoundYet && now.Sub(f.began) <= api.MaxLogLag: // The leader is new.
 		l.Until = row.Log.Until
 	case now.Sub(f.stored) > api.MaxLogLag:
 		l.Until = cmp.Or(f.stored, row.Log.Until, row.LastGood, row.Since, now)
@@ -511,6 +525,7 @@ func (f *follower) problem(row fsm.VolumeStore, now time.Time) string {
 	stalled := now.Sub(api.Latest(f.stored, f.began)) > logPatience
 	gap := "the log has a gap from " + moment(f.log.Gap) + " until the next backup" + f.gap
 	row.Log.System = f.log.System
+	hasBase := f.log.Archive != "" && row.Bases.Archive == f.log.Archive
 	switch {
 	case row.StartedOver():
 		return startedOver + ": see 'cube status'"
@@ -522,7 +537,7 @@ func (f *follower) problem(row fsm.VolumeStore, now time.Time) string {
 		return oneLine(cmp.Or(err, errors.New("the log is more than a minute behind: the store or the database is slow")))
 	case stalled: // The text of an error may differ with each attempt.
 		return row.Log.Error
-	case !f.log.Gap.IsZero() && (f.log.Archive == "" || row.Bases.Archive != f.log.Archive):
+	case !f.log.Gap.IsZero() && !hasBase:
 		return gap
 	case behind && !errors.Is(err, errNotRunning): // A new leader must not notify again.
 		return row.Log.Error

@@ -90,12 +90,21 @@ func measureLogs(ctx context.Context, backups []*manifest) (err error) {
 func (f found) basesFor(newest *manifest) []*manifest {
 	seen := map[string]bool{}
 	return where(f.backups, func(m *manifest) bool {
-		use := m.Log != nil && !seen[m.To] && m.fullName() == newest.fullName() && m.Foreign == newest.Foreign &&
-			m.Lineage == newest.Lineage && m.Restore == newest.Restore && m.Ancestry.Equal(newest.Ancestry) &&
-			(!m.Damaged || m == newest)
-		seen[m.To] = seen[m.To] || use
-		return use
+		if m.Log == nil || seen[m.To] || !m.sameHistory(newest) {
+			return false
+		}
+		if m.Damaged && m != newest {
+			return false
+		}
+		seen[m.To] = true
+		return true
 	})
+}
+
+// sameHistory reports whether two backups are of the same data, with no restore of the volume or cluster between them.
+func (m *manifest) sameHistory(o *manifest) bool {
+	return m.fullName() == o.fullName() && m.Foreign == o.Foreign &&
+		m.Lineage == o.Lineage && m.Restore == o.Restore && m.Ancestry.Equal(o.Ancestry)
 }
 
 // furthest returns the backup whose measured log reaches furthest. That can be an older one: the newest may be from a
@@ -301,7 +310,8 @@ type hidingStore struct{ log io.Reader }
 
 func (r hidingStore) Read(p []byte) (int, error) {
 	n, err := r.log.Read(p)
-	if err != nil && err != io.EOF && !walarchive.EndsArchive(err) {
+	failed := err != nil && err != io.EOF
+	if failed && !walarchive.EndsArchive(err) {
 		err = errors.New("the store failed to return the database's log")
 	}
 	return n, err

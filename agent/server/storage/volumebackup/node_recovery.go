@@ -64,7 +64,8 @@ func (s *Service) PlanNodeRecovery(ctx context.Context, node string) (*api.NodeR
 	r.holdReleases()
 	// A restore marks the node as down, but a release has to wait for that.
 	restores := slices.ContainsFunc(r.plan.Steps, func(s api.RecoveryStep) bool { return s.To != "" })
-	if r.node != nil && r.node.Status != api.NodeDown && !restores {
+	seemsUp := r.node != nil && r.node.Status != api.NodeDown
+	if seemsUp && !restores {
 		return nil, r.notDownYet()
 	}
 	return &r.plan, s.replica.VerifyLeadership(ctx, l)
@@ -79,7 +80,8 @@ func (r *nodeRecovery) holdReleases() {
 		}
 		j := r.state.Job(waits.Job)
 		for i, step := range r.plan.Steps {
-			tied := step.Instance == waits.Instance || (j != nil && j.Together && step.Job == j.Name)
+			keptTogether := j != nil && j.Together && step.Job == j.Name
+			tied := step.Instance == waits.Instance || keptTogether
 			if tied && step.Releases() {
 				r.plan.Steps[i] = blocked(step, "it must stay with volume %s", waits.Volume)
 			}
@@ -144,7 +146,10 @@ func (r *nodeRecovery) notDownYet() error {
 
 // checkStillLost refuses a restore whose plan is out of date. The consent that came with it was for other data.
 func checkStillLost(c *fsm.RestoreVolume, node string) error {
-	if node != "" && (c.From != node || !c.Backup.Off) {
+	if node == "" {
+		return nil
+	}
+	if c.From != node || !c.Backup.Off {
 		return api.Errorf(api.CodeConflict, "volume %[1]s is no longer lost: see 'cube volume status %[1]s'",
 			c.Volume.Name)
 	}
@@ -197,7 +202,9 @@ func (r *nodeRecovery) restoreStep(step api.RecoveryStep, m *manifest) api.Recov
 	step.Size = m.Size
 	step.Until = m.Time
 	for _, move := range r.state.VolumeMoves() {
-		if move.Volume.Name == step.Volume && move.From == r.plan.NodeID && move.Backup != nil && move.Undecided() {
+		ofVolume := move.Volume.Name == step.Volume && move.From == r.plan.NodeID
+		restoring := move.Backup != nil && move.Undecided()
+		if ofVolume && restoring {
 			step.Move = move
 			step.To, step.ToName = move.To, move.ToName
 		}
@@ -235,8 +242,10 @@ func (r *nodeRecovery) latestBackup(ctx context.Context,
 	f.backups = ofInstance(f.backups, f.backups[i].Instance)
 	row, _ := r.state.BackedUpVolumeAt(d.NodeID, d.Volume)
 	latest, err := f.data(ctx, api.VolumeBackupSelector{})
+	if err != nil {
+		return latest, warnings, err
+	}
 	switch {
-	case err != nil:
 	case !replacesIt(latest) || latest.Lineage != row.Lineage:
 		err = fmt.Errorf("the latest backup %s is of another copy of the volume", f.offer(latest))
 	case !latest.isPastOf(row):
@@ -247,19 +256,30 @@ func (r *nodeRecovery) latestBackup(ctx context.Context,
 	return latest, warnings, err
 }
 
-// isPastOf reports whether a volume's present data descends from the data of m. Until the first backup after a restore,
-// the latest one can be of just what the user wanted to undo.
+// isPastOf reports whether a volume's present data descends from the data of m. After a restore, and until the next
+// backup, the latest backup may hold exactly the data that the user wanted to undo.
 func (m *manifest) isPastOf(v fsm.BackedUpVolume) bool {
+	if m.Volume != v.Volume || m.Lineage != v.Lineage {
+		return false
+	}
+	if m.Restore == v.Restore {
+		return true
+	}
+	if m.ID != v.RestoredFrom {
+		return false
+	}
 	restoredAll := slices.ContainsFunc(v.Stores, func(s fsm.VolumeStore) bool { return !s.LastGood.Before(m.Time) })
-	return m.Volume == v.Volume && m.Lineage == v.Lineage &&
-		(m.Restore == v.Restore || (m.ID == v.RestoredFrom && (m.replay == "" || restoredAll)))
+	return m.replay == "" || restoredAll
 }
 
 // spareCopy returns a node with data of the volume that nobody uses or has given up, or nil.
 func (r *nodeRecovery) spareCopy(b api.VolumeBinding) *api.Node {
 	for _, c := range r.state.VolumeAt(b.NodeID, b.Volume).Copies {
 		n := r.state.Node(c.NodeID)
-		if c.State == api.CopyConflicting && n != r.node && !n.Volume(b.Volume).Empty {
+		if c.State != api.CopyConflicting || n == r.node {
+			continue
+		}
+		if !n.Volume(b.Volume).Empty {
 			return n
 		}
 	}
@@ -271,7 +291,10 @@ func (r *nodeRecovery) wasEmpty(b api.VolumeBinding) bool {
 	if r.node == nil || r.node.Restored || b.Label.Kind != api.VolumeOwn {
 		return false
 	}
-	return b.State == api.CopyPending || (b.State == api.CopyCurrent && r.node.Volume(b.Volume).Empty)
+	if b.State == api.CopyPending {
+		return true
+	}
+	return b.State == api.CopyCurrent && r.node.Volume(b.Volume).Empty
 }
 
 // addUnbound adds the rest of the data that would leave with the node.

@@ -167,7 +167,10 @@ func writerOf(j *api.Job, task, volume string) (found *api.Task) {
 		return nil
 	}
 	for _, t := range j.Tasks {
-		if t.Writes(volume) && (found == nil || t.Name == task) {
+		if !t.Writes(volume) {
+			continue
+		}
+		if found == nil || t.Name == task {
 			found = t
 		}
 	}
@@ -256,9 +259,11 @@ func (r *rehearsal) run(ctx context.Context, w api.WriteMeta) error {
 		return err
 	}
 	err = r.attend(ctx)
-	if _, failed := errors.AsType[notPassed](err); err != nil && (!failed || ctx.Err() != nil) {
-		return err
-	} else if failed {
+	if err != nil {
+		_, testFailed := errors.AsType[notPassed](err)
+		if !testFailed || ctx.Err() != nil {
+			return err
+		}
 		r.result.Failure = err.Error()
 	}
 	r.result.Passed = err == nil
@@ -357,13 +362,14 @@ func (r *rehearsal) restore(ctx context.Context) error {
 		}
 		move := &api.VolumeMove{ID: r.row.Job, Volume: c.Volume, To: c.To, Backup: &c.Backup}
 		change := model.VolumeChange{Step: model.VolumeMake, Name: m.Volume, Request: move.ID, Rehearsal: r.row.ID}
-		switch err := r.SendBackup(ctx, move, r.worker, change); {
-		case err == nil:
-		case api.CodeOf(err) == api.CodeConflict:
-			return notPassed{fmt.Errorf("volume %s could not be restored: %w", m.Volume, err)}
-		default:
-			return fmt.Errorf("node %s: %w", r.result.NodeName, err)
+		err = r.SendBackup(ctx, move, r.worker, change)
+		if err == nil {
+			continue
 		}
+		if api.CodeOf(err) == api.CodeConflict {
+			return notPassed{fmt.Errorf("volume %s could not be restored: %w", m.Volume, err)}
+		}
+		return fmt.Errorf("node %s: %w", r.result.NodeName, err)
 	}
 	return nil
 }
@@ -462,9 +468,12 @@ func (r *rehearsal) repeatCommand(ctx context.Context) error {
 	for pause := time.Duration(0); signal.Pause(ctx, pause); pause = commandInterval {
 		output := brief.Tail{Limit: maxOutput}
 		code, err := r.exec(ctx, api.ExecRequest{Command: r.request.Command}, &output)
+		if ctx.Err() != nil {
+			continue // Pause ends the loop.
+		}
+		cannotRun := code == 126 || code == 127 // See attach.Client.Run.
 		switch {
-		case ctx.Err() != nil:
-		case err != nil && (code == 126 || code == 127): // See attach.Client.Run.
+		case err != nil && cannotRun:
 			return api.Errorf(api.CodeInvalid, "%v", err)
 		case err != nil:
 			r.say(err.Error())

@@ -78,7 +78,8 @@ func (r repository) serve(ctx context.Context, access backup.Access,
 	defer requests.Lock() // A write that lands after a rollback would leave an index without its data.
 	guarded := http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		// A deposed leader must not delete what its successor relies on.
-		if (req.Method == http.MethodDelete && r.leads(ctx) != nil) || !requests.TryRLock() {
+		deposed := req.Method == http.MethodDelete && r.leads(ctx) != nil
+		if deposed || !requests.TryRLock() {
 			w.WriteHeader(http.StatusForbidden)
 			return
 		}

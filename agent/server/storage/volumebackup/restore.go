@@ -41,22 +41,26 @@ func (s *Service) RestoreVolume(ctx context.Context, name string, r api.VolumeRe
 	s.dispatcher.AwaitNodes(ctx, func(*api.Node) bool { return true })
 	state := s.replica.Snapshot()
 	m = forPresentOwner(state, m)
-	if move := latestRestore(state, m); move != nil && move.Undecided() && move.Backup.NoUndo == r.NoUndo &&
-		(api.VolumeLocation{Node: r.To}).Matches(move.To, move.ToName) {
-		return view.FilterMove(api.PermissionsFrom(ctx), move), nil
+	if move := latestRestore(state, m); move != nil && move.Undecided() {
+		sameRequest := move.Backup.NoUndo == r.NoUndo && (api.VolumeLocation{Node: r.To}).Matches(move.To, move.ToName)
+		if sameRequest {
+			return view.FilterMove(api.PermissionsFrom(ctx), move), nil
+		}
 	}
 	c, err := s.planRestore(state, m, r)
-	if err == nil {
-		err = authorizeRestore(api.PermissionsFrom(ctx), state, c)
-	}
-	if err == nil {
-		err = checkStillLost(c, r.LostNode)
-	}
-	if err == nil && r.Backup == "latest" && !c.Backup.Off {
-		err = checkChangesData(state, m, c.From)
-	}
 	if err != nil {
 		return nil, err
+	}
+	if err := authorizeRestore(api.PermissionsFrom(ctx), state, c); err != nil {
+		return nil, err
+	}
+	if err := checkStillLost(c, r.LostNode); err != nil {
+		return nil, err
+	}
+	if r.Backup == "latest" && !c.Backup.Off {
+		if err := checkChangesData(state, m, c.From); err != nil {
+			return nil, err
+		}
 	}
 	w = auditlog.About(w, m.fullName(),
 		auditlog.Fields("backup", m.ID[:8], "to", state.NodeName(c.To), "no-undo", r.NoUndo))
@@ -99,13 +103,18 @@ func forPresentOwner(state *fsm.Snapshot, m *manifest) *manifest {
 // checkChangesData refuses the last backup of a stopped job while the node still has the files that it was made from.
 // Whoever stops a job and then restores it wants the data from before some accident.
 func checkChangesData(state *fsm.Snapshot, m *manifest, node string) error {
+	if !m.AfterStop || m.whileRunning == nil {
+		return nil
+	}
 	n := state.Node(node)
-	if !m.AfterStop || m.whileRunning == nil || n == nil || state.NodeVolumes(node)[m.Volume].Writers > 0 {
+	if n == nil || state.NodeVolumes(node)[m.Volume].Writers > 0 {
 		return nil
 	}
 	row, _ := state.BackedUpVolumeAt(node, m.Volume)
 	otherData := row.Lineage != m.Lineage || row.Restore != m.Restore || row.StartedOver()
-	if v := n.Volume(m.Volume); v == nil || v.Empty || v.Emptied || otherData {
+	v := n.Volume(m.Volume)
+	noData := v == nil || v.Empty || v.Emptied
+	if noData || otherData {
 		return nil
 	}
 	if m.whileRunning.Log != nil {
@@ -116,13 +125,17 @@ func checkChangesData(state *fsm.Snapshot, m *manifest, node string) error {
 
 func latestRestore(state *fsm.Snapshot, m *manifest) *api.VolumeMove {
 	for _, move := range slices.Backward(state.VolumeMoves()) {
-		if move.Backup != nil && move.Backup.ID == m.ID && move.Backup.Replay == m.replay &&
-			(m.replay != api.ReplayToTime || move.Backup.Time.Equal(m.Time)) {
-			answer := *move
-			answer.Warnings = view.RestoredPasswords(state, m.namespace(), m.Volume, move.Backup.Time)
-			answer.Warnings = append(answer.Warnings, view.RestoredUnused(state, move)...)
-			return &answer
+		if move.Backup == nil || move.Backup.ID != m.ID {
+			continue
 		}
+		sameMoment := m.replay != api.ReplayToTime || move.Backup.Time.Equal(m.Time)
+		if move.Backup.Replay != m.replay || !sameMoment {
+			continue
+		}
+		answer := *move
+		answer.Warnings = view.RestoredPasswords(state, m.namespace(), m.Volume, move.Backup.Time)
+		answer.Warnings = append(answer.Warnings, view.RestoredUnused(state, move)...)
+		return &answer
 	}
 	return nil
 }
@@ -239,13 +252,19 @@ func dumpAdvice(state *fsm.Snapshot, m *manifest, home api.VolumeBinding, homeWo
 // beforeRelease returns the steps that end the instances which a lost node still seems to run.
 func beforeRelease(state *fsm.Snapshot, home api.VolumeBinding) (steps string) {
 	for row := range state.JobRows(home.Job) {
-		if row.Node == home.NodeID && row.Wanted() && mounts(state, row, home.Volume) &&
-			state.JobVersion(row.Job, row.Version).Task(row.Task).Disconnect.Tolerated() {
+		if row.Node != home.NodeID || !row.Wanted() {
+			continue
+		}
+		if !mounts(state, row, home.Volume) {
+			continue
+		}
+		if state.JobVersion(row.Job, row.Version).Task(row.Task).Disconnect.Tolerated() {
 			steps += fmt.Sprintf("run 'cube alloc stop %.8s', ", state.Text().Format(row.ID))
 		}
 	}
-	if n := state.Node(home.NodeID); n != nil && n.Status != api.NodeDown &&
-		state.NodeVolumes(n.ID)[home.Volume].Writers > 0 {
+	n := state.Node(home.NodeID)
+	seemsUp := n != nil && n.Status != api.NodeDown
+	if seemsUp && state.NodeVolumes(n.ID)[home.Volume].Writers > 0 {
 		return "wait until node " + n.Name + " is down, " + steps
 	}
 	return steps
@@ -264,13 +283,16 @@ func loaderFor(command []string) string {
 	}
 	plain := func(word string) bool { return api.CheckName(strings.ReplaceAll(word, "_", "-")) == nil }
 	for args := command[1:]; len(args) > 0; args = args[1:] {
-		switch word := args[0]; {
-		case (word == "-U" || word == "-d") && len(args) > 1 && plain(args[1]):
+		word := args[0]
+		takesName := word == "-U" || word == "-d"
+		switch {
+		case takesName && len(args) > 1 && plain(args[1]):
 			load = append(load, word, args[1])
 			args = args[1:]
 		case word == "-Fc" || word == "--format=custom":
 			load[0] = "pg_restore"
-		case word == "--clean" || word == "-c" || word == "--if-exists":
+		case word == "--clean", word == "-c", word == "--if-exists":
+			continue // They only affect what the dump contains.
 		case plain(word):
 			load = append(load, "-d", word)
 		default:
@@ -321,7 +343,10 @@ func (s *Service) readForRestore(ctx context.Context, move *api.VolumeMove,
 		}
 		return s.read(ctx, m, func() error { return read(ctx, m.replayed(move.Backup.Replay, move.Backup.Time)) })
 	})
-	if _, shown := errors.AsType[public](err); err == nil || shown || ctx.Err() != nil {
+	if err == nil {
+		return nil
+	}
+	if _, shown := errors.AsType[public](err); shown || ctx.Err() != nil {
 		return err
 	}
 	// Everybody who sees the volume sees why its move failed.

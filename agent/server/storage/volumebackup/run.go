@@ -173,7 +173,8 @@ func (r *run) sync(ctx context.Context, namespace string) error {
 		return err
 	}
 	r.backups = l.backups
-	if r.status.Repository != "" && folder != "" && path.Dir(r.status.Repository) != folder {
+	foldersKnown := r.status.Repository != "" && folder != ""
+	if foldersKnown && path.Dir(r.status.Repository) != folder {
 		r.status.VolumeBackupResults = fsm.VolumeBackupResults{} // Another namespace has taken over a host volume.
 	}
 	last, known := r.last(), r.status.LastID
@@ -194,12 +195,16 @@ func (r *run) sync(ctx context.Context, namespace string) error {
 // last returns the latest backup of the volume's present data, or an empty manifest.
 func (r *run) last() *manifest {
 	for _, m := range r.backups {
-		present := !m.Foreign && m.Lineage == r.volume.Lineage && m.Restore == r.volume.Restore
-		if present || m.ID == r.volume.RestoredFrom {
+		if m.hasPresentData(r.volume) || m.ID == r.volume.RestoredFrom {
 			return m
 		}
 	}
 	return &manifest{}
+}
+
+// hasPresentData reports whether m is a backup of the data that the volume has had since its latest restore.
+func (m *manifest) hasPresentData(v fsm.BackedUpVolume) bool {
+	return !m.Foreign && m.Lineage == v.Lineage && m.Restore == v.Restore
 }
 
 func (r *run) setLast(m *manifest) {

@@ -32,11 +32,12 @@ const (
 // nextBackup returns when a backup should start. If the volume isn't ready, the attempt will probably only tell why.
 func nextBackup(s fsm.VolumeStore, ready bool) time.Time {
 	due := api.Latest(s.LastGood.Add(s.Every), s.Since)
-	last := !s.Stopped.IsZero() && (s.Failures == 0 || s.FailedAt.Before(s.Stopped))
+	failedSinceStop := s.Failures != 0 && !s.FailedAt.Before(s.Stopped)
+	finalBackup := !s.Stopped.IsZero() && !failedSinceStop
 	switch {
-	case last && ready:
+	case finalBackup && ready:
 		return s.Stopped
-	case last:
+	case finalBackup:
 		return s.Stopped.Add(patience)
 	case s.Failures > 0 && s.Error == "":
 		return s.FailedAt.Add(quietRetry)
@@ -56,7 +57,9 @@ func nextBackup(s fsm.VolumeStore, ready bool) time.Time {
 
 func backupDue(state *fsm.Snapshot, v *source, s fsm.VolumeStore, now time.Time) bool {
 	switch {
-	case v == nil || s.Every == 0 || s.StartedOver() || now.Before(nextBackup(s, true)):
+	case v == nil || s.Every == 0:
+		return false
+	case s.StartedOver() || now.Before(nextBackup(s, true)):
 		return false
 	case !s.Stopped.IsZero():
 		return v.stopped(state) && !now.Before(nextBackup(s, v.check(state) == nil))
@@ -123,8 +126,9 @@ func (l *scheduleLoop) Run(ctx context.Context) error {
 func (l *scheduleLoop) advance(ctx context.Context, state *fsm.Snapshot, v fsm.BackedUpVolume, from *source,
 	s fsm.VolumeStore) {
 	now := l.Now()
-	if s.Synced && s.CheckError == "" && !readBackDue(s, now) && !backupDue(state, from, s, now) &&
-		!l.baseDue(v, from, s) {
+	needsSync := !s.Synced || s.CheckError != ""
+	due := needsSync || readBackDue(s, now) || backupDue(state, from, s, now) || l.baseDue(v, from, s)
+	if !due {
 		return
 	}
 	key := workKey{v.VolumeKey, v.Restore, s.To}
@@ -157,11 +161,12 @@ func scheduleChanges(state *fsm.Snapshot, found sources, stores []string) (chang
 		}
 	}
 	for _, v := range state.BackedUpVolumes() {
-		switch {
-		case found[v.VolumeKey] != nil:
-		case state.HasVolumeCopy(v.VolumeCopy):
+		if found[v.VolumeKey] != nil {
+			continue
+		}
+		if state.HasVolumeCopy(v.VolumeCopy) {
 			set(v, fsm.ScheduleVolumeBackups{})
-		default:
+		} else {
 			changes = append(changes, &fsm.ScheduleVolumeBackups{VolumeCopy: v.VolumeCopy, Forget: true})
 		}
 	}

@@ -82,7 +82,10 @@ func (s *Service) Lead(l *replica.Leadership) {
 // nothing, because it may come from a node.
 func (s *Service) read(ctx context.Context, m *manifest, work func() error) error {
 	err := s.readers.read(ctx, m.repository.name, work)
-	if err != nil && !m.Damaged && (isDamage(err) || strings.Contains(err.Error(), restic.ErrDamaged.Error())) {
+	if err == nil || m.Damaged {
+		return err
+	}
+	if isDamage(err) || strings.Contains(err.Error(), restic.ErrDamaged.Error()) {
 		select {
 		case s.suspects <- m:
 		default:
@@ -149,7 +152,10 @@ func (s *Service) beginIn(ctx context.Context, to string) (_ context.Context, _ 
 // orLeaderChange returns the error of work in the stores, unless this server no longer leads. The work may notice that
 // first, in any of many ways, such as a node that has left. The new error tells the caller to ask the next leader.
 func orLeaderChange(ctx context.Context, stores []store, err error) error {
-	if err != nil && (stores[0].leadership.Err() != nil || replica.LostLeadership(stores[0].leads(ctx))) {
+	if err == nil {
+		return nil
+	}
+	if stores[0].leadership.Err() != nil || replica.LostLeadership(stores[0].leads(ctx)) {
 		return api.Errorf(api.CodeUnknown, "the leader changed before it had finished")
 	}
 	return err

@@ -51,15 +51,18 @@ func findSources(s *fsm.Snapshot) (found sources, asked bool) {
 	return found, asked
 }
 
-// addOrphan adds a volume whose job or task is gone, until it has had its last backup. Of both, the source only has the
-// names.
+// addOrphan adds a volume whose job or task is gone, until it has had its last backup. The job and the task of such a
+// source only have their names.
 func (found sources) addOrphan(s *fsm.Snapshot, v fsm.BackedUpVolume) {
 	w, every := v.Writer, time.Duration(0)
 	for _, store := range v.Stores {
 		every = max(every, store.Every)
 	}
-	if found[v.VolumeKey] != nil || w.Job == "" || every == 0 || !s.HasVolumeCopy(v.VolumeCopy) ||
-		declines(s.Job(w.Job).ForSlot(w.Slot), v.Volume) {
+	scheduled := w.Job != "" && every != 0
+	if found[v.VolumeKey] != nil || !scheduled {
+		return
+	}
+	if !s.HasVolumeCopy(v.VolumeCopy) || declines(s.Job(w.Job).ForSlot(w.Slot), v.Volume) {
 		return
 	}
 	found[v.VolumeKey] = &source{VolumeCopy: v.VolumeCopy, job: &api.Job{Name: w.Job}, task: &api.Task{Name: w.Task},
@@ -71,7 +74,8 @@ func (found sources) addOrphan(s *fsm.Snapshot, v fsm.BackedUpVolume) {
 func (v *source) noteBorrowers(s *fsm.Snapshot) {
 	v.lent = !v.active && slices.ContainsFunc(s.VolumeBindingsOn(v.NodeID, v.Volume), func(b api.VolumeBinding) bool {
 		j := s.Job(b.Job)
-		return b.Borrowed && !b.Use.Unused && j != nil && !j.Stopped
+		jobRuns := j != nil && !j.Stopped
+		return b.Borrowed && !b.Use.Unused && jobRuns
 	})
 	v.active = v.active || v.lent
 }
@@ -94,7 +98,10 @@ func (v *source) writer() fsm.VolumeWriter {
 // stopped reports whether the job has made its last write.
 func (v *source) stopped(s *fsm.Snapshot) bool {
 	for row := range s.JobRows(v.job.Name) {
-		if row.Live() && row.Task == v.task.Name && row.Node == v.NodeID && mounts(s, row, v.Volume) {
+		if !row.Live() || row.Task != v.task.Name {
+			continue
+		}
+		if row.Node == v.NodeID && mounts(s, row, v.Volume) {
 			return false
 		}
 	}
@@ -174,10 +181,17 @@ func (found sources) add(s *fsm.Snapshot, v source, volume string) {
 		v.policy = atRest(v.policy.Every, v.policy.Keep)
 	}
 	v.noteBorrowers(s)
-	o := found[v.VolumeKey]
-	if o == nil || v.rank() > o.rank() || (v.rank() == o.rank() && v.task == o.task && v.slot < o.slot) {
+	if o := found[v.VolumeKey]; o == nil || v.outranks(o) {
 		found[v.VolumeKey] = &v
 	}
+}
+
+// outranks reports whether v takes precedence over o as a volume's source. Within a task, the lower slot wins a tie.
+func (v *source) outranks(o *source) bool {
+	if v.rank() != o.rank() {
+		return v.rank() > o.rank()
+	}
+	return v.task == o.task && v.slot < o.slot
 }
 
 // check returns the reason why the volume can't be backed up right now.
@@ -207,9 +221,16 @@ func (v *source) dump() bool { return len(v.policy.Command) > 0 }
 
 // ready reports whether a backup is likely to succeed.
 func (v *source) ready(s *fsm.Snapshot) bool {
-	return v.check(s) == nil && (v.dump() || !v.empty(s)) &&
-		(v.lent || v.job.Type.Completes() || v.row.Health == api.HealthHealthy ||
-			s.Completed(v.job.Name, v.task.Name, v.job.Version, v.slot))
+	if v.check(s) != nil {
+		return false
+	}
+	if !v.dump() && v.empty(s) {
+		return false
+	}
+	if v.lent || v.job.Type.Completes() {
+		return true
+	}
+	return v.row.Health == api.HealthHealthy || s.Completed(v.job.Name, v.task.Name, v.job.Version, v.slot)
 }
 
 // onHost reports whether the backups are reserved for users with api.CapHost. They outlive a namespace's host access.

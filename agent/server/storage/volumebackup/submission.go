@@ -59,9 +59,12 @@ func nodesWithoutRestic(state *fsm.Snapshot, j *api.Job, t *api.Task, r api.Volu
 		}
 	}
 	unbound, allows := len(slots) < int(t.Count), scheduler.Allows(j, t)
+	couldGetVolume := func(n *api.Node) bool { return n.Ready() && n.LacksVolume(j, &r) == "" && allows(n) }
 	for n := range state.Nodes() {
-		if n.Status == api.NodeReady && !hasRestic(n) &&
-			(homes[n.ID] || (unbound && n.Ready() && n.LacksVolume(j, &r) == "" && allows(n))) {
+		if n.Status != api.NodeReady || hasRestic(n) {
+			continue
+		}
+		if homes[n.ID] || (unbound && couldGetVolume(n)) {
 			names = append(names, n.Name)
 		}
 	}

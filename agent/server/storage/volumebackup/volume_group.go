@@ -46,11 +46,12 @@ func (r *nodeRecovery) chooseNodes(loads map[string]api.NodeLoad) {
 	scheduler.PlaceVolumes(r.state, sets)
 	for _, g := range groups {
 		for _, step := range g.restores {
-			switch {
-			case step.Move != nil:
-			case g.Node != nil:
+			if step.Move != nil { // Its restore has already begun.
+				continue
+			}
+			if g.Node != nil {
 				step.To, step.ToName = g.Node.ID, g.Node.Name
-			default:
+			} else {
 				*step = blocked(*step, "no node can take it (%s). Add a machine, or make room on one", g.refusals())
 			}
 		}
@@ -77,7 +78,9 @@ func (r *nodeRecovery) groupOf(volume string) *volumeGroup {
 	counted := map[string]bool{}
 	for _, b := range bindings {
 		g.Volumes = append(g.Volumes, b.Volume)
-		if n := r.state.Node(b.NodeID); n != nil && n != r.node && n.Status != api.NodeDown {
+		n := r.state.Node(b.NodeID)
+		seemsUp := n != nil && n.Status != api.NodeDown
+		if seemsUp && n != r.node {
 			g.homes = append(g.homes, n.ID)
 		}
 		if key, instances := r.unitOf(b); !counted[key] {
@@ -162,20 +165,26 @@ func (r *nodeRecovery) rulesOut(g *volumeGroup, n *api.Node) string {
 			continue
 		}
 		v := n.Volume(step.Volume)
-		if len(r.state.VolumeBindingsOn(n.ID, step.Volume)) > 0 || slices.Contains(n.MovingVolumes, step.Volume) ||
-			(v != nil && (!v.Empty || v.ReadOnly || !v.Namespaces.Allows(api.NamespaceOf(step.Job)))) {
+		inUse := len(r.state.VolumeBindingsOn(n.ID, step.Volume)) > 0 || slices.Contains(n.MovingVolumes, step.Volume)
+		if inUse || (v != nil && !acceptsRestore(v, step.Job)) {
 			return "it already has a volume " + step.Volume
 		}
 	}
 	return ""
 }
 
+// acceptsRestore reports whether a recovery may restore a job's data into an existing volume.
+func acceptsRestore(v *api.NodeVolume, job string) bool {
+	return v.Empty && !v.ReadOnly && v.Namespaces.Allows(api.NamespaceOf(job))
+}
+
 // lacksDisk says if a node's disk is too small for g along with the groups that it already gets, or returns "".
 func (g *volumeGroup) lacksDisk(n *api.Node, load api.NodeLoad, all []*volumeGroup) string {
 	var needed int64
 	for _, o := range all {
+		goesToNode := o == g || o.Node == n
 		for _, step := range o.restores {
-			if (o == g || o.Node == n) && step.Move == nil {
+			if goesToNode && step.Move == nil {
 				needed += step.Size
 			}
 		}

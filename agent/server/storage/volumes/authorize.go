@@ -12,8 +12,13 @@ import (
 
 // seesVolumeView is like SeesVolume. If the volume no longer exists, ownership is inferred from the jobs that used it.
 func seesVolumeView(p *api.Permissions, v *api.VolumeView) bool {
-	return p.SeesAll() || v.Deleted() || (!v.Gone && view.SeesVolume(p, &v.NodeVolume)) ||
-		slices.ContainsFunc(volumeJobs(v), p.Sees)
+	if p.SeesAll() || v.Deleted() {
+		return true
+	}
+	if !v.Gone && view.SeesVolume(p, &v.NodeVolume) {
+		return true
+	}
+	return slices.ContainsFunc(volumeJobs(v), p.Sees)
 }
 
 // volumeJobs returns the jobs that use v or have data in it.

@@ -188,7 +188,9 @@ func (s *Service) CreateVolume(ctx context.Context, o api.VolumeOrder, w api.Wri
 	if err := api.PermissionsFrom(ctx).Require(api.CapRun, o.Namespace); err != nil {
 		return nil, err
 	}
-	if p := s.replica.Snapshot().Preview(o.Namespace); api.IsPreview(o.Namespace) && (p == nil || p.Deleting) {
+	p := s.replica.Snapshot().Preview(o.Namespace)
+	previewExists := p != nil && !p.Deleting
+	if api.IsPreview(o.Namespace) && !previewExists {
 		return nil, api.Errorf(api.CodeNotFound, "preview %q not found", o.Namespace)
 	}
 	n, err := s.nodeForVolume(s.replica.Snapshot(), o.Node)

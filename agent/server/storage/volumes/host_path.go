@@ -50,7 +50,10 @@ func OtherWriters(s *fsm.Snapshot, j *api.Job) (notices []api.Problem) {
 	for _, t := range j.Tasks {
 		for _, p := range j.BoundHostPaths(t, nil) {
 			for _, b := range s.AllHostBindings() {
-				if b.Source == p.Source && b.Job != j.Name && !b.Unused && api.NamespaceOf(b.Job) == j.Namespace() {
+				if b.Source != p.Source || b.Unused {
+					continue
+				}
+				if b.Job != j.Name && api.NamespaceOf(b.Job) == j.Namespace() {
 					notices = append(notices, wording.WritesBeside(j.Name, &b))
 				}
 			}

@@ -151,8 +151,12 @@ func (s *Service) nodeForImport(snapshot *fsm.Snapshot, c *fsm.RestoreVolume, na
 // homeOfJob returns the ID of a node that has or is getting one of the job's volumes, or runs the job. It may be "".
 func homeOfJob(s *fsm.Snapshot, job string) string {
 	for _, v := range s.Volumes() {
+		if v.Owner != job {
+			continue
+		}
 		for _, c := range v.Copies {
-			if v.Owner == job && (c.State.IsHome() || c.State == api.CopyIncoming) && s.Node(c.NodeID) != nil {
+			isOrBecomesHome := c.State.IsHome() || c.State == api.CopyIncoming
+			if isOrBecomesHome && s.Node(c.NodeID) != nil {
 				return c.NodeID
 			}
 		}
@@ -172,7 +176,8 @@ func (s *Service) UploadVolume(ctx context.Context, move string, archive io.Read
 	}
 	p, snapshot := api.PermissionsFrom(ctx), s.replica.Snapshot()
 	m := snapshot.VolumeMove(move)
-	if m == nil || !m.IsImport() || !m.Undecided() || m.By != w.Who {
+	awaitsFiles := m != nil && m.IsImport() && m.Undecided()
+	if !awaitsFiles || m.By != w.Who {
 		return api.Errorf(api.CodeNotFound, "you have no import %.40q that waits for its files", move)
 	}
 	copies := currentCopies(p, snapshot, m.Volume.Name)

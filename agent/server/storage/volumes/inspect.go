@@ -60,7 +60,10 @@ func (s *Service) awaitsRestore(ctx context.Context, snapshot *fsm.Snapshot, d *
 		return false
 	}
 	a, err := s.askAboutSeed(ctx, n, d.Volume, model.SeedQuery{}) // The node's report may be some seconds old.
-	return n.Volume(d.Volume).Empty || (err == nil && a.Empty)
+	if n.Volume(d.Volume).Empty {
+		return true
+	}
+	return err == nil && a.Empty
 }
 
 // coversNothing judges an api.LossCovered.
@@ -72,7 +75,10 @@ func (s *Service) coversNothing(ctx context.Context, l *api.Loss) bool {
 		return false
 	}
 	found, err := w.Volume(ctx, model.VolumeChange{Step: model.VolumeLook, Name: l.Data.Volume, Subpath: l.Subpath})
-	return err == nil && !found.HasFiles && (l.Given || !found.IsFile)
+	if err != nil || found.HasFiles {
+		return false
+	}
+	return l.Given || !found.IsFile
 }
 
 // unused reports whether a volume with PerInstance is empty right now. Many programs never write to their VOLUME.
@@ -93,16 +99,22 @@ func (s *Service) unused(ctx context.Context, snapshot *fsm.Snapshot, d *api.Vol
 // mayStillWrite judges an api.LossSecondWriter. If the machine is evidently on, it changes l to say so.
 func (s *Service) mayStillWrite(ctx context.Context, snapshot *fsm.Snapshot, l *api.Loss, c api.Consent) bool {
 	n := snapshot.Node(l.Data.NodeID)
+	if n == nil { // A removed node has no address, and its key is revoked.
+		return !c.SaysOff(l.Data.NodeID, l.Data.NodeName)
+	}
 	var neighbors []*api.Node // other agents that answer at the same address
 	for o := range snapshot.Nodes() {
-		if n != nil && o != n && o.Address == n.Address && o.ExternalAddress() == n.ExternalAddress() &&
-			s.dispatcher.Reaches(o) {
+		if o == n {
+			continue
+		}
+		sameAddress := o.Address == n.Address && o.ExternalAddress() == n.ExternalAddress()
+		if sameAddress && s.dispatcher.Reaches(o) {
 			neighbors = append(neighbors, o)
 		}
 	}
+	_, connected := s.dispatcher.SessionServer(l.Data.NodeID)
 	sign := ""
-	switch _, connected := s.dispatcher.SessionServer(l.Data.NodeID); {
-	case n == nil: // A removed node has no address, and its key is revoked.
+	switch {
 	case connected:
 		sign = "its agent is connected, but can't stop instances now"
 	case slices.ContainsFunc(neighbors, func(o *api.Node) bool { return o.Name == n.Name }):
@@ -140,7 +152,8 @@ func (s *Service) answers(ctx context.Context, n *api.Node, at string) bool {
 	gossip := s.roster.GossipAddress(n.ID) // Firewalls leave this port open.
 	for _, server := range s.roster.Servers() {
 		host, port, _ := net.SplitHostPort(server.GossipAddr)
-		if server.Status == api.MemberAlive && (host == at || net.ParseIP(n.Address).IsLoopback()) {
+		sameMachine := host == at || net.ParseIP(n.Address).IsLoopback()
+		if server.Status == api.MemberAlive && sameMachine {
 			return false // The answer would be the server's.
 		}
 		if gossip == "" {

@@ -137,7 +137,8 @@ func viewsNamed(p *api.Permissions, s *fsm.Snapshot, name string) []*api.VolumeV
 // findView looks up a volume by name, which must be unambiguous. If node is non-nil, only that node is searched.
 func findView(p *api.Permissions, s *fsm.Snapshot, name string, node *api.Node) (*api.VolumeView, error) {
 	found := slices.DeleteFunc(viewsNamed(p, s, name), func(v *api.VolumeView) bool {
-		return v.Gone || (node != nil && v.NodeID != node.ID)
+		onOtherNode := node != nil && v.NodeID != node.ID
+		return v.Gone || onOtherNode
 	})
 	if len(found) == 0 && node != nil {
 		return nil, api.Errorf(api.CodeNotFound, "node %s has no volume %.80q", node.Name, name)

@@ -32,9 +32,11 @@ func (s *Service) MoveVolume(ctx context.Context, name string, r api.VolumeMoveR
 	if err != nil {
 		return nil, err
 	}
-	if m := lockingMove(snapshot, to.ID, name); m != nil && m.To == to.ID && m.Undecided() && m.Backup == nil &&
-		(api.VolumeLocation{Node: r.From}).Matches(m.From, m.FromName) && view.SeesVolume(p, &m.Volume) {
-		return view.FilterMove(p, m), nil
+	if m := lockingMove(snapshot, to.ID, name); m != nil && m.Undecided() {
+		sameNodes := m.To == to.ID && (api.VolumeLocation{Node: r.From}).Matches(m.From, m.FromName)
+		if m.Backup == nil && sameNodes && view.SeesVolume(p, &m.Volume) {
+			return view.FilterMove(p, m), nil
+		}
 	}
 	from, err := s.moveSource(p, snapshot, name, r.From, to)
 	if err != nil {
@@ -80,7 +82,11 @@ func checkWritersMayFollow(p *api.Permissions, snapshot *fsm.Snapshot, m *fsm.Mo
 	to := snapshot.Node(m.To)
 	for _, b := range snapshot.VolumeBindingsOn(m.From, m.Volume) {
 		j := snapshot.Job(b.Job)
-		if j == nil || j.Stopped || b.Use.Unused || j.Task(b.Task) == nil || scheduler.Allows(j, j.Task(b.Task))(to) {
+		inUse := j != nil && !j.Stopped && !b.Use.Unused
+		if !inUse {
+			continue
+		}
+		if t := j.Task(b.Task); t == nil || scheduler.Allows(j, t)(to) {
 			continue
 		}
 		writer := "the instance that writes to it"

@@ -88,7 +88,8 @@ func (v *moveLoop) drive(ctx context.Context, id string) {
 			v.Logger.Warn("failed to move volume", "volume", m.Volume.Name, "stage", m.Stage, "error", err)
 		}
 		temporary := api.CodeOf(err) != api.CodeConflict && api.CodeOf(err) != api.CodeNotFound
-		if m.Undecided() && (!temporary || failures >= copyAttempts) {
+		giveUp := !temporary || failures >= copyAttempts
+		if m.Undecided() && giveUp {
 			v.advance(m, fsm.AdvanceVolumeMove{Stage: api.MoveReverting, Failure: reason.FromText(err.Error())})
 		}
 	}
@@ -146,10 +147,14 @@ func (v *moveLoop) advance(m *api.VolumeMove, c fsm.AdvanceVolumeMove) {
 
 // lostNode returns a failure reason if the source or destination node is down or has been removed.
 func lostNode(s *fsm.Snapshot, m *api.VolumeMove) api.Reason {
-	if n := s.Node(m.From); m.Backup == nil && (n == nil || n.Status == api.NodeDown) {
+	lost := func(id string) bool {
+		n := s.Node(id)
+		return n == nil || n.Status == api.NodeDown
+	}
+	if m.Backup == nil && lost(m.From) {
 		return reason.VolumeNodeLost.New(m.FromName)
 	}
-	if n := s.Node(m.To); n == nil || n.Status == api.NodeDown {
+	if lost(m.To) {
 		return reason.VolumeNodeLost.New(m.ToName)
 	}
 	return ""
@@ -177,7 +182,8 @@ func (v *moveLoop) progress(ctx context.Context, m *api.VolumeMove) (*model.Volu
 	ctx, cancel := context.WithTimeout(ctx, copyCallTimeout)
 	defer cancel()
 	done, err := v.Worker.change(ctx, m.To, changeFor(m, model.VolumeProgress))
-	if err != nil || m.Backup == nil || m.Backup.Source != api.FromVolume {
+	fromVolume := m.Backup != nil && m.Backup.Source == api.FromVolume
+	if err != nil || !fromVolume {
 		return done, err
 	}
 	if done.Volume.ID != m.Backup.ID {
@@ -195,7 +201,8 @@ func (v *moveLoop) watch(ctx context.Context, m *api.VolumeMove) (_ context.Cont
 		for signal.Pause(ctx, copyInterval) {
 			s := v.Machine.Snapshot()
 			now := s.VolumeMove(m.ID)
-			if now == nil || !now.Undecided() || lostNode(s, m) != "" {
+			undecided := now != nil && now.Undecided()
+			if !undecided || lostNode(s, m) != "" {
 				return
 			}
 			if done, err := v.progress(ctx, m); err == nil && done.Copied != now.Copied {
@@ -259,8 +266,9 @@ func (v *moveLoop) copyUpload(ctx context.Context, m *api.VolumeMove, to rpc.Wor
 // retire deletes the original of a moved volume, once the copy has recorded that it continues the data.
 func (v *moveLoop) retire(ctx context.Context, s *fsm.Snapshot, m *api.VolumeMove) error {
 	to, c := s.Node(m.To), changeFor(m, model.VolumeRetire)
-	if to != nil && to.Status != api.NodeDown && to.Volume(c.Name) != nil {
-		// Otherwise, the original goes to the trash, because it may be all that is left.
+	seemsUp := to != nil && to.Status != api.NodeDown
+	if seemsUp && to.Volume(c.Name) != nil {
+		// Without that record, the original goes to the trash, because it may be all that is left.
 		c.NoUndo = slices.Contains(to.Volume(c.Name).Replaces, c.Copy)
 		if !c.NoUndo {
 			done, err := v.Worker.change(ctx, m.To, changeFor(m, model.VolumeContinue))
@@ -300,9 +308,10 @@ func (v *moveLoop) checkBackup(ctx context.Context, s *fsm.Snapshot, m *api.Volu
 	switch {
 	case err != nil:
 		return err
-	case done.Received && m.Copied < done.Total:
-		v.advance(m, fsm.AdvanceVolumeMove{Stage: m.Stage, Copied: done.Total, Total: done.Total})
 	case done.Received:
+		if m.Copied < done.Total {
+			v.advance(m, fsm.AdvanceVolumeMove{Stage: m.Stage, Copied: done.Total, Total: done.Total})
+		}
 	case !done.NeedsStop:
 		return v.copy(ctx, m)
 	case !s.VolumeMoveMayAdvance(m, api.MoveStopping):
@@ -330,7 +339,9 @@ func (v *moveLoop) install(ctx context.Context, s *fsm.Snapshot, m *api.VolumeMo
 			return nil // Wait for the node to register the change.
 		}
 	}
-	if from := s.Node(m.From); from != nil && m.From != m.To && !m.Backup.Off && from.Status == api.NodeReady {
+	from := s.Node(m.From)
+	changesNode := from != nil && m.From != m.To
+	if changesNode && !m.Backup.Off && from.Status == api.NodeReady {
 		if old := from.Volume(m.Volume.Name); old != nil && old.Made != nil {
 			// If the old data can't go to the trash, it stays as a replaced copy.
 			done, err := v.Worker.change(ctx, m.From, changeFor(m, model.VolumeRetire))

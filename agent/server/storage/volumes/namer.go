@@ -100,8 +100,9 @@ func (v namer) claimOwn() error {
 		for i := range t.Volumes {
 			r := &t.Volumes[i]
 			r.Bound = r.Own() && !t.Writes(r.Source) && v.readsFirst(t, r.Source)
+			seedOrSubpath := r.Seed != nil || r.Subpath != ""
 			switch {
-			case (r.Seed != nil || r.Subpath != "") && v.onHost(r.Source):
+			case seedOrSubpath && v.onHost(r.Source):
 				return api.Errorf(api.CodeInvalid, "job %q: volume %s comes from a node's configuration, so it can't have a seed or a subpath", v.job.Name, r.Source)
 			case r.Seed != nil && r.Kind == api.VolumeBorrowed:
 				return api.Errorf(api.CodeInvalid, "job %q: volume %s belongs to another job, so it can't have a seed",
@@ -116,9 +117,12 @@ func (v namer) claimOwn() error {
 func (v namer) readsFirst(reader *api.Task, volume string) bool {
 	first := v.needsNoWriter(volume)
 	for t, r := range v.job.WrittenVolumes() {
+		if r.Source != volume {
+			continue
+		}
+		severalInstances := t.Count > 1 || t.Scale != nil
 		switch {
-		case r.Source != volume:
-		case r.Access == api.AccessSingleWriter && (t.Count > 1 || t.Scale != nil):
+		case r.Access == api.AccessSingleWriter && severalInstances:
 			return false // Each instance has its own volume.
 		case slices.Contains(v.job.WithDependencies(t.Name), reader.Name):
 			first = true
@@ -141,8 +145,9 @@ func checkSingleWriters(j *api.Job) error {
 		if !r.Creates() {
 			continue
 		}
-		if o := first[r.Source]; o != "" && o != t.Name &&
-			slices.Contains(writers(j, r.Source), api.AccessSingleWriter) {
+		o := first[r.Source]
+		hasOtherWriter := o != "" && o != t.Name
+		if hasOtherWriter && slices.Contains(writers(j, r.Source), api.AccessSingleWriter) {
 			return api.Errorf(api.CodeInvalid, `job %q: tasks %s and %s both write to volume %s. Give each its own source, or set access = "multi-writer" in both to share it`,
 				j.Name, o, t.Name, r.AsDeclared())
 		}
@@ -216,12 +221,16 @@ func (v namer) offered(source string) string {
 func (v namer) borrow(r *api.VolumeRequest) error {
 	source, namespace := r.Source, v.job.Namespace()
 	row := v.state.OwnVolume(source)
-	known := v.exists(source) || (row.ID != "" && api.NamespaceOf(row.Owner) == namespace)
+	ownedInNamespace := row.ID != "" && api.NamespaceOf(row.Owner) == namespace
+	known := v.exists(source) || ownedInNamespace
 	for _, j := range v.neighbors() {
 		for o := range ownRequests(j) {
 			// The namespace is optional, so that one task file works in all of them.
 			names := []string{o.Source, j.OwnVolume(o.AsDeclared()), o.AsDeclared() + "_" + api.ShortName(j.Name)}
-			if slices.Contains(names, source) && (o.Own() || !o.Reads()) {
+			if !slices.Contains(names, source) {
+				continue
+			}
+			if o.Own() || !o.Reads() {
 				known = true
 				r.Source = o.Source
 			}
@@ -240,8 +249,11 @@ func (v namer) checkSharing(r *api.VolumeRequest) error {
 	}
 	alone := func(access string) bool { return access != api.AccessMultiWriter }
 	for _, j := range v.neighbors() {
-		theirs := writers(j, r.Source)
-		if len(theirs) > 0 && !j.Stopped && slices.ContainsFunc(append(theirs, r.Access), alone) {
+		modes := writers(j, r.Source)
+		if len(modes) == 0 || j.Stopped {
+			continue
+		}
+		if slices.ContainsFunc(append(modes, r.Access), alone) {
 			return api.Errorf(api.CodeConflict, `job %q: job %q writes to volume %s. To share it, set read_only = true, or set access = "multi-writer" in both jobs`, v.job.Name, j.Name, r.Declared)
 		}
 	}
@@ -268,9 +280,11 @@ func ownRequests(j *api.Job) iter.Seq[api.VolumeRequest] {
 func (v namer) inUse(source string) (found meaning) {
 	current := v.requested(source)
 	for b := range v.state.VolumeBindings(v.job.Name, "") {
-		further := b.Label.Kind == api.VolumeOwn && (b.Label.Slot > 0 || v.job.Type.EveryNode())
+		perSlotOrNode := b.Label.Kind == api.VolumeOwn && (b.Label.Slot > 0 || v.job.Type.EveryNode())
+		if b.Borrowed || perSlotOrNode {
+			continue
+		}
 		switch {
-		case b.Borrowed || further:
 		case b.Volume == current.name:
 			return current
 		case b.Volume == source || b.Label.Source == source:
@@ -297,7 +311,8 @@ func (v namer) requested(source string) meaning {
 func (v namer) neighbors() []*api.Job {
 	return slices.DeleteFunc(slices.AppendSeq(slices.Clone(v.others), v.state.Jobs()), func(j *api.Job) bool {
 		resubmitted := slices.ContainsFunc(v.others, func(e *api.Job) bool { return e.Name == j.Name && e != j })
-		return resubmitted || j.Parent != "" || j.Name == v.job.Name || j.Namespace() != v.job.Namespace()
+		otherJobHere := j.Name != v.job.Name && j.Namespace() == v.job.Namespace()
+		return resubmitted || j.Parent != "" || !otherJobHere
 	})
 }
 
@@ -330,7 +345,9 @@ func (v namer) exists(name string) bool {
 func (v namer) onHost(name string) bool {
 	for n := range v.state.Nodes() {
 		missing := strings.Fields(n.Attributes[api.AttributeMissingVolumes])
-		if o := n.Volume(name); (o != nil && o.Made == nil) || slices.Contains(missing, name) {
+		o := n.Volume(name)
+		configured := o != nil && o.Made == nil
+		if configured || slices.Contains(missing, name) {
 			return true
 		}
 	}
@@ -341,7 +358,11 @@ func (v namer) onHost(name string) bool {
 func (v namer) mayTake(source string) bool {
 	name, free := v.offered(source), false
 	for n := range v.state.Nodes() {
-		if o := n.Volume(name); o != nil && o.Namespaces.Allows(v.job.Namespace()) && !o.Replaced {
+		o := n.Volume(name)
+		if o == nil || o.Replaced {
+			continue
+		}
+		if o.Namespaces.Allows(v.job.Namespace()) {
 			_, state := v.state.VolumeOfCopy(n.ID, name, o.ID)
 			free = free || state == ""
 		}
@@ -393,8 +414,11 @@ func (v namer) isNew(r api.VolumeRequest) bool {
 
 // Namesakes tells a new job about the volumes that other jobs have under the sources of its new ones.
 func Namesakes(s *fsm.Snapshot, j *api.Job) (notices []api.Problem) {
+	if s.Job(j.Name) != nil {
+		return nil
+	}
 	for r := range ownRequests(j) {
-		if s.Job(j.Name) != nil || r.Kind != api.VolumeOwn || !(namer{s, j, nil}).isNew(r) {
+		if r.Kind != api.VolumeOwn || !(namer{s, j, nil}).isNew(r) {
 			continue
 		}
 		var likeliest *api.Volume
@@ -403,7 +427,9 @@ func Namesakes(s *fsm.Snapshot, j *api.Job) (notices []api.Problem) {
 			if !namesake || v.Kind == api.VolumePerNode || v.Home() == nil {
 				continue
 			}
-			if owner := s.Job(v.Owner); likeliest == nil || owner == nil || owner.Stopped {
+			owner := s.Job(v.Owner)
+			ownerStopped := owner == nil || owner.Stopped
+			if likeliest == nil || ownerStopped {
 				likeliest = &v
 			}
 		}

@@ -38,11 +38,17 @@ func (l *recordLoop) Run(ctx context.Context) error {
 
 // missingStep returns what a node has yet to record about a copy, or "". n may be nil.
 func missingStep(n *api.Node, v *api.Volume, c api.Copy) model.VolumeStep {
-	if n == nil || n.Status == api.NodeDown || n.Restored || c.ID == "" || slices.Contains(n.MovingVolumes, v.Name) {
+	if n == nil || n.Status == api.NodeDown || n.Restored {
 		return ""
 	}
-	switch found := n.Volume(v.Name); {
-	case found == nil:
+	if c.ID == "" || slices.Contains(n.MovingVolumes, v.Name) {
+		return ""
+	}
+	found := n.Volume(v.Name)
+	if found == nil {
+		return ""
+	}
+	switch {
 	case c.State == api.CopyReplaced && !found.Replaced:
 		return model.VolumeMarkReplaced
 	case c.State == api.CopyCurrent && found.Label != v.VolumeLabel:

@@ -55,7 +55,9 @@ func (c spareCopy) answer(p *api.Permissions, s *fsm.Snapshot, m *api.VolumeMove
 func findSpare(views []*api.VolumeView, name, prefix string, on api.VolumeLocation) (spareCopy, error) {
 	var found []spareCopy
 	for _, v := range views {
-		if v.ID != "" && !v.Empty && (v.State == "" || v.Replaced) {
+		hasData := v.ID != "" && !v.Empty
+		unused := v.State == "" || v.Replaced
+		if hasData && unused {
 			found = append(found, spareCopy{id: v.ID, in: v})
 		}
 		for i, t := range v.Trash {
@@ -102,8 +104,10 @@ func placeFor(s *fsm.Snapshot, c spareCopy, views []*api.VolumeView, instance st
 func placeOfInstance(c spareCopy, views []*api.VolumeView, instance string) (*api.VolumeView, error) {
 	bound := slices.DeleteFunc(slices.Clone(views), func(v *api.VolumeView) bool {
 		return !slices.ContainsFunc(v.Bindings, func(b api.VolumeBinding) bool {
-			return c.volume().Namespaces.Allows(api.NamespaceOf(b.Job)) &&
-				(instance == "" || instance == b.Instance() || instance == api.ShortName(b.Instance()))
+			if !c.volume().Namespaces.Allows(api.NamespaceOf(b.Job)) {
+				return false
+			}
+			return instance == "" || instance == b.Instance() || instance == api.ShortName(b.Instance())
 		})
 	})
 	lost := slices.DeleteFunc(slices.Clone(bound), func(v *api.VolumeView) bool {

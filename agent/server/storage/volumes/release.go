@@ -25,7 +25,8 @@ func (s *Service) ReleaseVolume(ctx context.Context, name string, on api.VolumeL
 	// Match the node against the volume's bindings rather than looking it up by name. The node may have been removed,
 	// and another node may now have its name.
 	found := slices.DeleteFunc(viewsNamed(p, s.replica.Snapshot(), name), func(v *api.VolumeView) bool {
-		return (len(v.Bindings) == 0 && !isMarked(v)) || !on.Matches(v.NodeID, v.NodeName)
+		nothingToRelease := len(v.Bindings) == 0 && !isMarked(v)
+		return nothingToRelease || !on.Matches(v.NodeID, v.NodeName)
 	})
 	switch {
 	case len(found) == 0 && on.Node != "":
@@ -63,12 +64,17 @@ func (s *Service) ReleaseVolume(ctx context.Context, name string, on api.VolumeL
 
 // isMarked reports whether a directory needs a release before a task can use it. A created copy is deleted instead.
 func isMarked(v *api.VolumeView) bool {
-	return v.NodeStatus == api.NodeReady && (v.Emptied || (v.Replaced && v.Made == nil))
+	if v.NodeStatus != api.NodeReady {
+		return false
+	}
+	replacedHostVolume := v.Replaced && v.Made == nil
+	return v.Emptied || replacedHostVolume
 }
 
 // renew makes a released directory usable again: as its volume's new home, or as the machine's own.
 func (c *catalog) renew(ctx context.Context, v *api.VolumeView) error {
-	if v.ID == "" || (v.Made != nil && !v.Emptied) {
+	createdAndIntact := v.Made != nil && !v.Emptied
+	if v.ID == "" || createdAndIntact {
 		return nil
 	}
 	row := c.snapshot().VolumeAt(v.NodeID, v.Name)

@@ -68,7 +68,10 @@ func (s *Service) onlyHasSeed(ctx context.Context, snapshot *fsm.Snapshot, d *ap
 	n := snapshot.Node(d.NodeID)
 	// A directory or an empty file may be meant for data that the program only writes when it stops.
 	file := snapshot.Job(d.Job).ForSlot(snapshot.OwnVolume(d.Volume).Slot).SeedOf(d.Volume).File
-	if n == nil || file == "" || len(snapshot.VolumeBackups(d.NodeID, d.Volume)) > 0 { // Backups say that it is data.
+	if n == nil || file == "" {
+		return false
+	}
+	if len(snapshot.VolumeBackups(d.NodeID, d.Volume)) > 0 { // A volume with backups holds data.
 		return false
 	}
 	a, err := s.askAboutSeed(ctx, n, d.Volume, model.SeedQuery{})
@@ -119,8 +122,10 @@ func (s *Service) describeSeed(ctx context.Context, store SeedStore, j *api.Job,
 		status.Changed = status.Changed || !a.Untouched
 		status.Unseeded = status.Unseeded || a.Digest == ""
 		files = append(files, a.Files...)
+		if a.Digest == "" || a.Digest == current.Digest {
+			continue
+		}
 		switch {
-		case a.Digest == "" || a.Digest == current.Digest:
 		case expected && !a.Untouched && n.Volume(n.volume).Restore == "":
 			status.Missed = true
 			base = a.Digest

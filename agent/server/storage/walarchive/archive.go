@@ -135,7 +135,8 @@ func (a Archive) listOnce(ctx context.Context) (Index, error) {
 		var until int64
 		_, invalid := fmt.Sscanf(path.Base(f.Name), pieceFormat, &p.start, &p.end, &until)
 		p.until = time.UnixMilli(until).UTC()
-		if invalid == nil && a.file(p) == f.Name && p.end-p.start <= maxPiece {
+		isPiece := invalid == nil && a.file(p) == f.Name
+		if isPiece && p.end-p.start <= maxPiece {
 			x.pieces = append(x.pieces, p)
 		}
 	}
@@ -234,7 +235,8 @@ func (r *reader) next() error {
 		}
 		r.pieces, r.hole = x.from(r.read.end)
 		r.pieces = slices.DeleteFunc(r.pieces, func(p piece) bool {
-			return p.end == r.read.end && (p.end < wanted.end || p.until.Before(wanted.until))
+			beforeWanted := p.end < wanted.end || p.until.Before(wanted.until)
+			return p.end == r.read.end && beforeWanted
 		})
 	}
 	return &BrokenError{r.read.end, r.read.until}
@@ -277,7 +279,8 @@ func (x Index) Merge(ctx context.Context) error {
 		}
 		merged := piece{run[0].start, run[n-1].end, run[n-1].until}
 		parts := x.where(func(p piece) bool {
-			return p != merged && p.start >= merged.start && p.end <= merged.end && !p.until.After(merged.until)
+			covered := p.start >= merged.start && p.end <= merged.end && !p.until.After(merged.until)
+			return covered && p != merged
 		})
 		if len(parts) >= minMerged {
 			err = x.replace(ctx, parts, merged)

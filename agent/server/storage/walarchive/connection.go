@@ -78,7 +78,9 @@ func (i Instance) describe(ctx context.Context) (description, error) {
 	out := &limitedWriter{to: &text}
 	out.remaining.Store(maxAnswer)
 	code, err := (&attach.Client{Stdout: out, Stderr: io.Discard}).Run(ctx, session)
-	if code != 126 && code != 127 && (err != nil || code != 0) {
+	noShell := code == 126 || code == 127
+	failed := err != nil || code != 0
+	if failed && !noShell {
 		return description{}, cmp.Or(err, fmt.Errorf("the instance's shell exited with code %d", code))
 	}
 	f := strings.SplitN(text.String(), "\x00", 7)

@@ -120,8 +120,10 @@ func checkSettings(ctx context.Context, sql *connection) (unlimited bool, _ erro
 		EXISTS (SELECT FROM pg_settings WHERE name = 'max_slot_wal_keep_size' AND source <> 'default'),
 		EXISTS (SELECT FROM pg_replication_slots WHERE strpos(slot_name, '`+pgwal.SlotPrefix+`') <> 1)`,
 		&old, &superuser, &standby, &replicates, &waits, &unlimited, &chosen, &otherSlots)
+	if err != nil {
+		return unlimited, err
+	}
 	switch {
-	case err != nil:
 	case old:
 		err = refused("continuous backups need PostgreSQL 13 or later: upgrade it, or remove continuous")
 	case !superuser:
@@ -145,10 +147,11 @@ func (d *Database) checkFiles(ctx context.Context, sql *connection) error {
 	err := sql.query(ctx, `SELECT current_setting('data_directory'), bytes_per_wal_segment,
 		wal_block_size = 8192 AND max_data_alignment = 8, (SELECT count(*) > 2 FROM pg_tablespace)
 		FROM pg_control_init()`, &directory, &size, &usual, &tablespaces)
+	validSegmentSize := size >= 1<<20 && size <= 1<<30 && bits.OnesCount64(size) == 1
 	switch {
 	case err != nil:
 		return err
-	case !usual || size < 1<<20 || size > 1<<30 || bits.OnesCount64(size) != 1 || len(directory) > 1024:
+	case !usual || !validSegmentSize || len(directory) > 1024:
 		return refused("this build of PostgreSQL has an unusual log format: use an official 64-bit image")
 	case d.about.linkedLog:
 		return refused("pg_wal is a symbolic link: move the log into the data directory")
@@ -236,7 +239,8 @@ func (d *Database) Read(ctx context.Context, from, to pgwal.LSN) ([]byte, error)
 			streaming = true
 		case *pgproto3.CopyData:
 			data = appendLog(data, from, m.Data)
-			if !stopped && len(m.Data) > 0 && m.Data[0] == 'k' {
+			keepalive := len(m.Data) > 0 && m.Data[0] == 'k'
+			if keepalive && !stopped {
 				c.wire.Send(standbyStatus(from))
 			}
 		}
@@ -268,8 +272,12 @@ func standbyStatus(stored pgwal.LSN) *pgproto3.CopyData {
 // part of a message, because only those end where a crash leaves the log unchanged.
 func appendLog(data []byte, start pgwal.LSN, message []byte) []byte {
 	const header = 25
-	if len(message) < header || message[0] != 'w' || len(data)+len(message) > maxPiece ||
-		pgwal.LSN(binary.BigEndian.Uint64(message[1:])) != start+pgwal.LSN(len(data)) {
+	if len(message) < header || message[0] != 'w' {
+		return data
+	}
+	fits := len(data)+len(message) <= maxPiece
+	continues := pgwal.LSN(binary.BigEndian.Uint64(message[1:])) == start+pgwal.LSN(len(data))
+	if !fits || !continues {
 		return data
 	}
 	return append(data, message[header:]...)
