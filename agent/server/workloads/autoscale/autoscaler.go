@@ -103,11 +103,13 @@ func autoscaledTasks(s *fsm.Snapshot, now time.Time) map[taskName]*autoscaledTas
 		}
 		d := s.Deployment(j.Name)
 		deploying := d != nil && d.Status.Active()
+		failed := d != nil && d.Status == api.DeploymentFailed
 		running := map[string][]model.AllocationRow{}
 		for row := range s.JobRows(j.Name) {
 			// Old instances remain after a failed deployment. New instances would run the version that failed.
-			deploying = deploying || (row.Wanted() && row.Version != j.Version && d != nil &&
-				d.Status == api.DeploymentFailed)
+			if failed && row.Wanted() && row.Version != j.Version {
+				deploying = true
+			}
 			if row.Wanted() && row.Phase == api.PhaseRunning {
 				running[row.Task] = append(running[row.Task], row)
 			}
@@ -129,13 +131,21 @@ func autoscaledTasks(s *fsm.Snapshot, now time.Time) map[taskName]*autoscaledTas
 
 // previous returns the task's state from the latest pass, or nil if that pass didn't see the same version of the job.
 func (a *Autoscaler) previous(j *api.Job, task string) *autoscaledTask {
-	if tasks := a.tasks.Load(); tasks != nil {
-		if t := (*tasks)[taskName{j.Name, task}]; t != nil && t.job.Version == j.Version &&
-			t.job.SubmittedAt.Equal(j.SubmittedAt) {
-			return t
-		}
+	tasks := a.tasks.Load()
+	if tasks == nil {
+		return nil
 	}
-	return nil
+	t := (*tasks)[taskName{j.Name, task}]
+	if t == nil || !sameVersion(t.job, j) {
+		return nil
+	}
+	return t
+}
+
+// sameVersion reports whether a and b are the same version of a job. Comparing the numbers isn't enough, because a job
+// that is purged and submitted again can have the same version number and different tasks.
+func sameVersion(a, b *api.Job) bool {
+	return a.Version == b.Version && a.SubmittedAt.Equal(b.SubmittedAt)
 }
 
 // earlierSamples returns a copy of the samples that are still relevant. Samples taken at a different count are
@@ -198,10 +208,9 @@ func (a *Autoscaler) decide(name taskName, t *autoscaledTask) error {
 	return err
 }
 
-// sameIn reports whether the task is unchanged in j since it was measured. Comparing versions isn't enough, because a
-// job that is purged and submitted again can have the same version number and different tasks. The job may be nil.
+// sameIn reports whether the task is unchanged in j since it was measured. The job may be nil.
 func (t *autoscaledTask) sameIn(j *api.Job, task string) bool {
-	if j == nil || j.Stopped || j.Version != t.job.Version || !j.SubmittedAt.Equal(t.job.SubmittedAt) {
+	if j == nil || j.Stopped || !sameVersion(j, t.job) {
 		return false
 	}
 	current := j.Task(task)

@@ -131,7 +131,10 @@ type scaleMetric struct {
 func (in *scaleInput) busiest(s usageSample) (highest scaleMetric) {
 	for _, m := range []scaleMetric{{"CPU", s.cpu, in.policy.CPU}, {"memory", s.memory, in.policy.Memory},
 		{requestsMetric, s.requests, float64(in.policy.Requests)}} {
-		if m.target > 0 && (highest.target == 0 || m.total/m.target > highest.total/highest.target) {
+		if m.target <= 0 {
+			continue
+		}
+		if highest.target == 0 || m.total/m.target > highest.total/highest.target {
 			highest = m
 		}
 	}
@@ -144,7 +147,8 @@ func (in *scaleInput) sustained(period time.Duration, condition func(usageSample
 	next := in.now
 	for i := len(in.samples) - 1; i >= 0; i-- {
 		s := in.samples[i]
-		if s.missing || s.measured == 0 || next.Sub(s.at) > maxSampleGap || !condition(s) {
+		hasGap := s.missing || s.measured == 0 || next.Sub(s.at) > maxSampleGap
+		if hasGap || !condition(s) {
 			return nil
 		}
 		if in.samples[len(in.samples)-1].at.Sub(s.at) >= period {

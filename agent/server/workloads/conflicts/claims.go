@@ -75,7 +75,8 @@ func allClaims(j *api.Job) claims {
 			}
 		}
 		for _, n := range t.Networks {
-			if (n.External != "" || len(n.Subnets) > 0) && !c.joins(n) {
+			canConflict := n.External != "" || len(n.Subnets) > 0
+			if canConflict && !c.joins(n) {
 				c.networks = append(c.networks, networkClaim(t, n))
 			}
 		}

@@ -119,8 +119,9 @@ func ignoredNames(current, j *api.Job) (warnings []api.Problem) {
 		}
 		why := j.CheckContainerName(t)
 		old := current.Task(t.Name)
-		known := old != nil && old.ContainerName() == t.ContainerName() && current.CheckContainerName(old) != nil
-		if why == nil && old != nil && !current.Stopped && current.CheckContainerName(old) != nil {
+		wasIgnored := old != nil && current.CheckContainerName(old) != nil
+		known := wasIgnored && old.ContainerName() == t.ContainerName()
+		if why == nil && wasIgnored && !current.Stopped {
 			field := nameClaim(t).errorf("only a new container gets the name %s", t.ContainerName())
 			warnings = append(warnings, warning(j, field,
 				fmt.Sprintf("If this run keeps the old one, run 'cube task restart %s/%s'.", j.Name, t.Name)))

@@ -157,7 +157,11 @@ func candidates(snapshot *fsm.Snapshot, j *api.Job) (nodes []*api.Node) {
 	}
 	for n := range snapshot.Nodes() {
 		refuses := func(allows func(*api.Node) bool) bool { return !allows(n) }
-		if n.Ready() && (data == nil || slices.Contains(data, n.ID)) && !slices.ContainsFunc(tests, refuses) {
+		awayFromData := data != nil && !slices.Contains(data, n.ID)
+		if !n.Ready() || awayFromData {
+			continue
+		}
+		if !slices.ContainsFunc(tests, refuses) {
 			nodes = append(nodes, n)
 		}
 	}

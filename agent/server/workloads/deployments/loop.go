@@ -134,7 +134,10 @@ func (d *Loop) due(s *fsm.Snapshot, row *model.Deployment, last deploymentCheck,
 	case healthy >= desired && placed >= desired: // the deployment may be complete
 		return true
 	}
-	return healthy > last.healthy && (unpromoted || now.Sub(last.at) >= recountInterval)
+	if healthy <= last.healthy {
+		return false
+	}
+	return unpromoted || now.Sub(last.at) >= recountInterval
 }
 
 // evaluateDeployment evaluates one deployment and returns its status transition, or nil if the status is unchanged.
@@ -162,7 +165,9 @@ func Assess(s *fsm.Snapshot, d *model.Deployment, now time.Time) rollout.Outcome
 	w.Completed = s.Completed
 	w.Release = s.ReleaseWait(s.Job(d.Job))
 	for _, run := range w.Runs {
-		w.Outage = w.Outage || (!run.Job.IsConsole() && unplacedByOutage(s, run.Job.Name))
+		if !w.Outage && !run.Job.IsConsole() {
+			w.Outage = unplacedByOutage(s, run.Job.Name)
+		}
 	}
 	return rollout.Assess(d, s.Job(d.Job), Rows(s, d.Job), now, w)
 }
@@ -199,10 +204,12 @@ func Rows(s *fsm.Snapshot, job string) iter.Seq[model.AllocationRow] {
 			if node == nil || node.ID != row.Node {
 				node = s.Node(row.Node)
 			}
-			if node != nil && node.Disconnection != nil && !node.Disconnection.Until.IsZero() && row.Live() {
+			reconnected := node != nil && node.Disconnection != nil && !node.Disconnection.Until.IsZero()
+			if reconnected && row.Live() {
 				row.CreatedAt = max(row.CreatedAt, node.Disconnection.Until.UnixNano())
 			}
-			if row.Phase.Terminal() && row.Failure == model.FailureEngine && (node == nil || !node.Unhealthy()) {
+			endedByEngine := row.Phase.Terminal() && row.Failure == model.FailureEngine
+			if endedByEngine && (node == nil || !node.Unhealthy()) {
 				row.Failure = model.FailureDisconnect // It is still not the task's fault, but the outage is over.
 			}
 			if row.Live() && row.Desired == api.DesiredStop {

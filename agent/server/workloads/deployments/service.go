@@ -79,8 +79,11 @@ func findDeployment(p *api.Permissions, s *fsm.Snapshot, id string) (*model.Depl
 	namespace, prefix := api.SplitName(id) // IDs look like job names, so the CLI adds a namespace to them too.
 	var found []*model.Deployment
 	s.Deployments().Reverse(func(d *model.Deployment) bool {
-		if strings.HasPrefix(s.Text().Format(d.ID), prefix) && (prefix == id || api.NamespaceOf(d.Job) == namespace) &&
-			p.Sees(d.Job) {
+		if !strings.HasPrefix(s.Text().Format(d.ID), prefix) {
+			return true
+		}
+		inNamespace := prefix == id || api.NamespaceOf(d.Job) == namespace
+		if inNamespace && p.Sees(d.Job) {
 			found = append(found, d)
 		}
 		return true

@@ -39,7 +39,10 @@ type SampleReader func(ctx context.Context, s *fsm.Snapshot, service string) (_ 
 // stable version, from being restarted, or from being repaired.
 func watchedTasks(s *fsm.Snapshot, d *model.Deployment) (tasks []*api.Task) {
 	job := s.Job(d.Job)
-	if d.Status != api.DeploymentRunning || d.Before == 0 || d.Automatic || d.Repair || job.IsRestart() {
+	if d.Status != api.DeploymentRunning || d.Before == 0 {
+		return nil
+	}
+	if d.Automatic || d.Repair || job.IsRestart() {
 		return nil
 	}
 	for _, t := range job.Tasks {
@@ -52,7 +55,10 @@ func watchedTasks(s *fsm.Snapshot, d *model.Deployment) (tasks []*api.Task) {
 
 // accepts reports whether the step declares the new version good.
 func accepts(m *deployment.Step) bool {
-	return m != nil && (m.To == model.StepSucceed || m.To == model.StepPromote)
+	if m == nil {
+		return false
+	}
+	return m.To == model.StepSucceed || m.To == model.StepPromote
 }
 
 // trafficWatches runs a trafficWatch for each deployment that needs one. Only the loop's goroutine may use it.
@@ -136,7 +142,8 @@ func (w *trafficWatch) check(ctx context.Context) (active bool) {
 	f := w.compare(ctx, s, d)
 	s, now := w.loop.Machine.Snapshot(), w.loop.Now() // The edges may have been slow.
 	d = s.Deployments().Get(w.id)
-	if d == nil || d.Status != api.DeploymentRunning || ctx.Err() != nil {
+	running := d != nil && d.Status == api.DeploymentRunning
+	if !running || ctx.Err() != nil {
 		return false
 	}
 	_, m := evaluateDeployment(s, d, now)
@@ -180,7 +187,7 @@ func (w *trafficWatch) compare(ctx context.Context, s *fsm.Snapshot, d *model.De
 		now := w.loop.Now()
 		old, next := split(s, d, samples, now.Sub(d.CreatedAt), min(now.Sub(d.Since), now.Sub(w.countFrom)))
 		c, busy := rollout.Compare(old, next), rollout.Busy(old, now.Sub(d.CreatedAt))
-		// A few errors while the program warmed up are over, however clear they were.
+		// Errors that have stopped don't count, however many there were. The program may have been warming up.
 		if c.Worse() && stillFails(next) {
 			f.worse = c.Reason(t.Name)
 		}
@@ -191,7 +198,10 @@ func (w *trafficWatch) compare(ctx context.Context, s *fsm.Snapshot, d *model.De
 		case !complete, busy && !c.Enough():
 			f.wait = max(f.wait, requestWait)
 		}
-		f.active = f.active || !complete || f.worse != "" || (len(samples) > 0 && samples[0].Age < quietInterval)
+		recentRequests := len(samples) > 0 && samples[0].Age < quietInterval
+		if !complete || f.worse != "" || recentRequests {
+			f.active = true
+		}
 	}
 	return f
 }
@@ -214,22 +224,27 @@ func unprovenReason(s *fsm.Snapshot, d *model.Deployment, task string, all, next
 func stillFails(newestFirst []model.RequestSample) bool {
 	const few = 15
 	i := slices.IndexFunc(newestFirst, func(s model.RequestSample) bool { return s.Failed })
-	return i >= 0 && (i < few || newestFirst[i].Age < confirmTime/2)
+	if i < 0 {
+		return false
+	}
+	return i < few || newestFirst[i].Age < confirmTime/2
 }
 
 // anyServiceDown reports whether a task that others can call has no healthy instance.
 func anyServiceDown(s *fsm.Snapshot, job *api.Job) bool {
 	up := map[string]bool{}
 	for row := range s.JobRows(job.Name) {
-		up[row.Task] = up[row.Task] || (row.Wanted() && row.Health == api.HealthHealthy)
+		if row.Wanted() && row.Health == api.HealthHealthy {
+			up[row.Task] = true
+		}
 	}
 	return slices.ContainsFunc(job.Tasks, func(t *api.Task) bool {
 		return len(t.Ports) > 0 && t.Count > 0 && !up[t.Name]
 	})
 }
 
-// split sorts the samples, newest first, and divides them. The old ones are from the versions that the deployment has
-// found running. If those are too few, earlier versions fill up. The other arguments are ages.
+// split sorts the samples, newest first, and divides them. The old samples are from the versions that were running when
+// the deployment began. If there are too few, it adds samples of earlier versions. began and countFrom are ages.
 func split(s *fsm.Snapshot, d *model.Deployment, samples []model.RequestSample,
 	began, countFrom time.Duration) (old, next []model.RequestSample) {
 	slices.SortFunc(samples, func(a, b model.RequestSample) int { return cmp.Compare(a.Age, b.Age) })
@@ -238,11 +253,14 @@ func split(s *fsm.Snapshot, d *model.Deployment, samples []model.RequestSample,
 		rejected[earlier.Version] = earlier.Status == api.DeploymentFailed || earlier.Status == api.DeploymentReverted
 	}
 	for _, x := range samples {
-		found[x.Version] = found[x.Version] || (x.Age < began && !rejected[x.Version])
+		if x.Age < began && !rejected[x.Version] {
+			found[x.Version] = true
+		}
+		fillsBaseline := len(old) < minBaseline && !rejected[x.Version]
 		switch {
 		case x.Version == d.Version && x.Age <= countFrom:
 			next = append(next, x)
-		case x.Version < d.Version && (found[x.Version] || (len(old) < minBaseline && !rejected[x.Version])):
+		case x.Version < d.Version && (found[x.Version] || fillsBaseline):
 			old = append(old, x)
 		}
 	}

@@ -116,7 +116,8 @@ func (j *journal) read(after uint64, match func(*model.Event) bool) (out []model
 	begin := sort.Search(j.n, func(i int) bool { return j.at(i).Index > after })
 	for i := begin; i < j.n; i++ {
 		e := j.at(i)
-		if e.Index != upTo && (len(out) >= eventBatch || i-begin >= eventScan) {
+		limitReached := len(out) >= eventBatch || i-begin >= eventScan
+		if limitReached && e.Index != upTo {
 			return out, upTo, nil
 		}
 		upTo = e.Index
@@ -157,9 +158,17 @@ func (j *journal) filter(p *api.Permissions, r *api.EventRequest) (func(*model.E
 		}
 	}
 	return func(e *model.Event) bool {
-		return (r.Job == "" || e.Job == r.Job) && (r.Node == "" || e.Node == r.Node) &&
-			(r.Namespace == "" || e.Job == "" || api.NamespaceOf(e.Job) == r.Namespace) &&
-			(len(r.Topics) == 0 || slices.Contains(r.Topics, e.Type.Topic())) && seesEvent(p, e)
+		switch {
+		case r.Job != "" && e.Job != r.Job:
+			return false
+		case r.Node != "" && e.Node != r.Node:
+			return false
+		case r.Namespace != "" && e.Job != "" && api.NamespaceOf(e.Job) != r.Namespace:
+			return false
+		case len(r.Topics) > 0 && !slices.Contains(r.Topics, e.Type.Topic()):
+			return false
+		}
+		return seesEvent(p, e)
 	}, nil
 }
 
@@ -227,7 +236,8 @@ func (j *journal) start(p *api.Permissions, r *api.EventRequest, match func(*mod
 		return *r.After, nil
 	}
 	after := j.tailIndex(r.Tail, match)
-	if r.Job == "" && r.Namespace == "" && p.SeesAll() {
+	wholeCluster := r.Job == "" && r.Namespace == ""
+	if wholeCluster && p.SeesAll() {
 		return after, nil
 	}
 	return after, j.evictedTail(r.Tail, after, match)

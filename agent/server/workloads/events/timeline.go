@@ -82,7 +82,10 @@ func resultsFrom(e, cause *model.TimelineEntry) bool {
 	case model.EventStarted:
 		later = e.Type == model.EventHealthy
 	}
-	if !later || e.Task != cause.Task || e.Version != cause.Version || e.At < cause.Since {
+	if !later || e.At < cause.Since {
+		return false
+	}
+	if e.Task != cause.Task || e.Version != cause.Version {
 		return false
 	}
 	return slices.ContainsFunc(e.Slots, func(a api.Span) bool {

@@ -120,7 +120,8 @@ func (s *Service) Exec(ctx context.Context, id string, r api.ExecRequest) (io.Re
 	if r.Fresh && !s.replica.Snapshot().Job(row.Job).IsConsole() {
 		return nil, api.Errorf(api.CodeInvalid, "allocation %.8s is not a console", id)
 	}
-	if row.Phase != api.PhaseRunning && ((r.Part == "" && !r.Fresh) || row.Phase.Terminal()) {
+	needsRunningTask := r.Part == "" && !r.Fresh
+	if row.Phase.Terminal() || (needsRunningTask && row.Phase != api.PhaseRunning) {
 		if _, err := s.replica.CurrentLeadership(); err != nil {
 			return nil, err // our state may be stale, so let the leader handle the request
 		}

@@ -79,7 +79,10 @@ func (s *Service) ScaleJob(ctx context.Context, name string, r api.ScaleRequest,
 		scale := &fsm.ScaleJob{Name: name, Task: r.Task, Count: r.Count, CheckIndex: r.CheckIndex}
 		return s.replica.WriteJobs(scale, w)
 	}
-	grows := func(t *api.Task) bool { return (r.Task == "" || r.Task == t.Name) && r.Count > t.Count }
+	grows := func(t *api.Task) bool {
+		selected := r.Task == "" || r.Task == t.Name
+		return selected && r.Count > t.Count
+	}
 	if j := s.replica.Snapshot().Job(name); j != nil && slices.ContainsFunc(j.Tasks, grows) {
 		if err := access.CheckJobTokens(api.PermissionsFrom(ctx), s.replica.Snapshot(), name); err != nil {
 			return nil, err

@@ -35,7 +35,10 @@ func (s *Service) ListEvaluations(ctx context.Context, q api.Query) ([]*api.Eval
 		Get: func(snapshot *fsm.Snapshot) ([]*api.EvaluationView, error) {
 			text, all := snapshot.Text(), []*api.Evaluation{}
 			for e := range snapshot.Evaluations() {
-				if p.Sees(e.Job) && (q.Prefix == "" || strings.HasPrefix(text.Format(e.ID), q.Prefix)) {
+				if !p.Sees(e.Job) {
+					continue
+				}
+				if q.Prefix == "" || strings.HasPrefix(text.Format(e.ID), q.Prefix) {
 					all = append(all, e)
 				}
 			}

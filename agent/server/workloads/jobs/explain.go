@@ -64,16 +64,7 @@ func instanceReasons(snapshot *fsm.Snapshot, job, task string, only *int,
 		}
 		if e := snapshot.Evaluation(row.Evaluation); e != nil {
 			r.Cause, r.CauseNode = e.Cause, e.Node
-			if d := snapshot.Deployment(job); e.Cause == api.CauseDeployment && d != nil && a.JobVersion < d.Version {
-				r.CauseText = wording.Reason(d.Change())
-			}
-			switch last, ok := snapshot.Row(row.Replaces); {
-			case !ok:
-			case last.Phase == api.PhaseFailed && last.Version == row.Version:
-				r.CauseText = wording.Reason(last.Failure.Reason(snapshot.NodeName(last.Node)))
-			case model.EvaluationUnrelatedTo(e, &last, row.Version):
-				r.CauseText = fmt.Sprintf("update to version %d", row.Version)
-			}
+			r.CauseText = causeText(snapshot, &row, e)
 			if n := snapshot.Node(e.Node); n != nil {
 				r.CauseNode = n.Name
 			}
@@ -83,11 +74,30 @@ func instanceReasons(snapshot *fsm.Snapshot, job, task string, only *int,
 	return out, len(rows) - len(out)
 }
 
+// causeText explains why the evaluation e placed an instance. It returns "" if the evaluation's cause says enough.
+func causeText(snapshot *fsm.Snapshot, row *model.AllocationRow, e *api.Evaluation) string {
+	if last, ok := snapshot.Row(row.Replaces); ok {
+		if last.Phase == api.PhaseFailed && last.Version == row.Version {
+			return wording.Reason(last.Failure.Reason(snapshot.NodeName(last.Node)))
+		}
+		if model.EvaluationUnrelatedTo(e, &last, row.Version) {
+			return fmt.Sprintf("update to version %d", row.Version)
+		}
+	}
+	d := snapshot.Deployment(row.Job)
+	outdated := d != nil && row.Version < d.Version
+	if e.Cause == api.CauseDeployment && outdated {
+		return wording.Reason(d.Change())
+	}
+	return ""
+}
+
 // rowsToExplain returns the rows for instanceReasons, starting with those that are not running.
 func rowsToExplain(snapshot *fsm.Snapshot, job, task string, only *int) (rows []model.AllocationRow) {
 	latest := map[uint32]model.AllocationRow{}
 	for row := range snapshot.JobRows(job) {
-		if row.Task != task || (only != nil && int(row.Slot) != *only) {
+		otherSlot := only != nil && int(row.Slot) != *only
+		if row.Task != task || otherSlot {
 			continue
 		}
 		if row.Live() {
@@ -124,11 +134,16 @@ func namesWarnings(snapshot *fsm.Snapshot, job *api.Job) (warnings []api.Problem
 	usesNames := func(t *api.Task) bool { return t.Driver == api.DefaultDriver || api.TraitsOf(t.Driver).Sandboxed }
 	seen := map[string]bool{}
 	for row := range snapshot.JobRows(job.Name) {
-		if t := job.Task(row.Task); seen[row.Node] || t == nil || !usesNames(t) {
+		if seen[row.Node] {
+			continue
+		}
+		if t := job.Task(row.Task); t == nil || !usesNames(t) {
 			continue
 		}
 		seen[row.Node] = true
-		if n := snapshot.Node(row.Node); n != nil && n.Attributes["names.trouble"] != "" && len(warnings) < limit {
+		n := snapshot.Node(row.Node)
+		hasTrouble := n != nil && n.Attributes["names.trouble"] != ""
+		if hasTrouble && len(warnings) < limit {
 			warnings = append(warnings, wording.JobWarning(job.Name, n.Name+": "+n.Attributes["names.trouble"], ""))
 		}
 	}

@@ -17,8 +17,11 @@ func authorizeLogs(ctx context.Context, snapshot *fsm.Snapshot, row model.Alloca
 	r api.LogRequest) (api.LogRequest, error) {
 	p := api.PermissionsFrom(ctx)
 	err := p.RequireFor(api.CapLogs, row.Job)
+	if err == nil || r.Follow {
+		return r, err
+	}
 	caller, _ := api.CallerFrom(ctx)
-	if err == nil || r.Follow || p.RequireFor(api.CapRun, row.Job) != nil || !isFailureOf(caller.Name, snapshot, row) {
+	if p.RequireFor(api.CapRun, row.Job) != nil || !isFailureOf(caller.Name, snapshot, row) {
 		return r, err
 	}
 	if r.Tail < 0 || r.Tail > maxFailureLines {
@@ -33,11 +36,15 @@ func isFailureOf(who string, snapshot *fsm.Snapshot, row model.AllocationRow) bo
 	if j == nil || j.IsConsole() {
 		return false
 	}
-	failing := row.Phase == api.PhaseFailed || row.Restarts > 0 ||
-		(j.Type == api.JobService && row.Health != api.HealthHealthy)
+	unhealthyService := j.Type == api.JobService && row.Health != api.HealthHealthy
+	failing := row.Phase == api.PhaseFailed || row.Restarts > 0 || unhealthyService
 	if j.OneOff != nil {
 		j = snapshot.JobVersion(j.Parent, j.OneOff.Version)
 	}
+	if !failing || j == nil {
+		return false
+	}
 	// An older instance was updated in place, and has the output of somebody else's version.
-	return failing && j != nil && j.SubmittedBy == who && !j.Stable && row.CreatedAt >= j.SubmittedAt.UnixNano()
+	createdForVersion := row.CreatedAt >= j.SubmittedAt.UnixNano()
+	return j.SubmittedBy == who && !j.Stable && createdForVersion
 }

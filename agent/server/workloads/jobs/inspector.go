@@ -81,9 +81,16 @@ func (in *inspector) problem(j *api.Job) (p api.Problem, found bool) {
 
 // taskProblems returns the worst problem of each task, and that of the deployment. Errors come first.
 func (in *inspector) taskProblems(j *api.Job, summary *api.JobSummary) (found []api.Problem) {
-	// If a release step fails, the problem is its parent's deployment.
-	if j.Stopped || j.Launches() || j.OneOff != nil || summary.Status == api.JobComplete ||
-		(summary.Status == api.JobFailed && in.laterRunCompleted(j)) {
+	if j.Stopped || j.Launches() {
+		return nil
+	}
+	if j.OneOff != nil { // If a release step fails, the problem is its parent's deployment.
+		return nil
+	}
+	if summary.Status == api.JobComplete {
+		return nil
+	}
+	if summary.Status == api.JobFailed && in.laterRunCompleted(j) {
 		return nil
 	}
 	add := func(task string, p api.Problem) {
@@ -131,14 +138,15 @@ func (in *inspector) instanceProblem(j *api.Job, t *api.Task, s *sickInstances,
 		}
 		found = append(found, p)
 	}
-	switch {
-	case s == nil:
-	case s.unhealthy.Count > 0:
-		found = append(found, wording.UnhealthyProblem(&s.unhealthy, t))
-	case s.slow.Count > 0:
-		found = append(found, wording.SlowStartProblem(&s.slow))
-	case s.unreachable.Count > 0:
-		found = append(found, wording.UnreachableProblem(&s.unreachable))
+	if s != nil {
+		switch {
+		case s.unhealthy.Count > 0:
+			found = append(found, wording.UnhealthyProblem(&s.unhealthy, t))
+		case s.slow.Count > 0:
+			found = append(found, wording.SlowStartProblem(&s.slow))
+		case s.unreachable.Count > 0:
+			found = append(found, wording.UnreachableProblem(&s.unreachable))
+		}
 	}
 	if len(found) == 0 {
 		return api.Problem{}, false
@@ -146,14 +154,15 @@ func (in *inspector) instanceProblem(j *api.Job, t *api.Task, s *sickInstances,
 	return slices.MinFunc(found, func(a, b api.Problem) int { return cmp.Compare(a.Severity, b.Severity) }), true
 }
 
-// awaitsScheduler reports whether the job's latest evaluation has failed, or has not had its turn for long.
+// awaitsScheduler reports whether the job's latest evaluation has failed, or has been pending for a long time.
 func (in *inspector) awaitsScheduler(j *api.Job) bool {
 	all := in.JobEvaluations(j.Name)
 	if len(all) == 0 {
 		return false
 	}
 	e := slices.MaxFunc(all, func(a, b *api.Evaluation) int { return a.At.Compare(b.At) })
-	return e.Status == api.EvalFailed || (e.Status == api.EvalPending && in.now.Sub(e.At) >= normalWait)
+	overdue := e.Status == api.EvalPending && in.now.Sub(e.At) >= normalWait
+	return e.Status == api.EvalFailed || overdue
 }
 
 // withWayBack suggests a revert if an update has gone wrong, and there is a version to go back to.
@@ -195,7 +204,9 @@ func (in *inspector) scanInstances(j *api.Job, summary *api.JobSummary) (byTask 
 			continue
 		}
 		ready := row.Phase == api.PhaseRunning && (row.Health == api.HealthHealthy || j.Type.Completes())
-		if (ready || !row.Live()) && !isUnreachable(&row) && !in.hasCrashed(j, &row) {
+		notReady := row.Live() && !ready
+		sick := notReady || isUnreachable(&row) || in.hasCrashed(j, &row)
+		if !sick {
 			continue
 		}
 		if byTask[row.Task] == nil {
@@ -228,7 +239,9 @@ func (in *inspector) sortInstance(s *sickInstances, j *api.Job, row *model.Alloc
 		return
 	}
 	group.Count++
-	isWorse := (group.Row.CrashedOnce() && !row.CrashedOnce()) || (group.Row.Live() && !row.Live())
+	crashesMore := group.Row.CrashedOnce() && !row.CrashedOnce()
+	hasEnded := group.Row.Live() && !row.Live()
+	isWorse := crashesMore || hasEnded
 	if group.Count > 1 && !isWorse {
 		return
 	}
@@ -242,7 +255,10 @@ func (in *inspector) sortInstance(s *sickInstances, j *api.Job, row *model.Alloc
 // matters reports whether the instance should be running. Lost instances don't, but their replacements do.
 func matters(j *api.Job, summary *api.JobSummary, row *model.AllocationRow) bool {
 	t := j.Task(row.Task)
-	if t == nil || row.Desired != api.DesiredRun || (!j.Type.EveryNode() && int(row.Slot) >= t.Count) {
+	if t == nil || row.Desired != api.DesiredRun {
+		return false
+	}
+	if !j.Type.EveryNode() && int(row.Slot) >= t.Count {
 		return false
 	}
 	if isUnreachable(row) {
@@ -251,8 +267,11 @@ func matters(j *api.Job, summary *api.JobSummary, row *model.AllocationRow) bool
 	if j.Type == api.JobBatch && row.Version != j.Version {
 		return row.Live() // Otherwise, the slot waits for its turn with the new version.
 	}
-	return row.Live() ||
-		(row.FailedPermanently() && (summary.Counts.Failed > 0 || summary.Status == api.JobUpdateFailed))
+	if row.Live() {
+		return true
+	}
+	reportsFailure := summary.Counts.Failed > 0 || summary.Status == api.JobUpdateFailed
+	return row.FailedPermanently() && reportsFailure
 }
 
 // hasCrashed is api.Allocation.Crashing, except that a batch job's failure is forgotten after a while.
@@ -263,8 +282,9 @@ func (in *inspector) hasCrashed(j *api.Job, row *model.AllocationRow) bool {
 	a, _ := in.Allocation(row.ID)
 	parent := in.Job(j.Parent)
 	scheduled := parent != nil && parent.Periodic != nil && !parent.Stopped
-	forgotten := j.Type.Completes() && !scheduled && a.Phase == api.PhaseFailed && !a.FinishedAt.IsZero() &&
+	failedLongAgo := a.Phase == api.PhaseFailed && !a.FinishedAt.IsZero() &&
 		in.now.Sub(a.FinishedAt) >= failedBatchMemory
+	forgotten := j.Type.Completes() && !scheduled && failedLongAgo
 	return a.Crashing(in.now) && !forgotten
 }
 
@@ -277,9 +297,12 @@ func (in *inspector) unplaced(j *api.Job, task string) *api.Explanation {
 	}
 	for i := range e.Explanations {
 		x := &e.Explanations[i]
+		if x.Task != task {
+			continue
+		}
 		hopeless := x.NoNodeFits() || x.GaveUp || reason.Has(x.Note, reason.NoNodes)
 		late := (x.Note != "" || x.Retry != nil) && in.now.Sub(e.At) >= normalWait
-		if x.Task == task && (hopeless || late) {
+		if hopeless || late {
 			return x
 		}
 	}
@@ -322,6 +345,8 @@ func (in *inspector) deploymentNeedsUser(j *api.Job, summary *api.JobSummary) bo
 		return true
 	}
 	hasCanaries := slices.ContainsFunc(j.Tasks, func(t *api.Task) bool { return d.Unpromoted(t.Name) })
-	return hasCanaries && d.Status.Active() && reason.Has(
-		deployments.Assess(in.Snapshot, d, in.now).Reason, reason.AwaitPromotion)
+	if !hasCanaries || !d.Status.Active() {
+		return false
+	}
+	return reason.Has(deployments.Assess(in.Snapshot, d, in.now).Reason, reason.AwaitPromotion)
 }

@@ -83,8 +83,13 @@ func selectInstances(snapshot *fsm.Snapshot, job *api.Job,
 	counts := map[api.InstanceState]int{}
 	var matches []instance
 	for e := range jobInstances(snapshot, job) {
-		if (f.Task != "" && e.task != f.Task) || (f.Slot != nil && int(e.slot) != *f.Slot) ||
-			(nodes != nil && !nodes[e.node]) {
+		if f.Task != "" && e.task != f.Task {
+			continue
+		}
+		if f.Slot != nil && int(e.slot) != *f.Slot {
+			continue
+		}
+		if nodes != nil && !nodes[e.node] {
 			continue
 		}
 		counts[e.state]++
@@ -204,8 +209,12 @@ func emptySlot(snapshot *fsm.Snapshot, job *api.Job, task string, slot uint32) a
 	if snapshot.Completed(job.Name, task, job.Version, slot) { // Its instance was deleted with its node.
 		return api.StateComplete
 	}
-	if e := snapshot.Open(job.Name); job.Run.Queued ||
-		(job.Task(task).Parallel > 0 && e != nil && !slices.ContainsFunc(e.Explanations, api.Explanation.NoNodeFits)) {
+	if job.Run.Queued {
+		return api.StateQueued
+	}
+	e := snapshot.Open(job.Name)
+	mayWaitForTurn := job.Task(task).Parallel > 0 && e != nil
+	if mayWaitForTurn && !slices.ContainsFunc(e.Explanations, api.Explanation.NoNodeFits) {
 		return api.StateQueued
 	}
 	return api.StateUnplaced
@@ -213,8 +222,11 @@ func emptySlot(snapshot *fsm.Snapshot, job *api.Job, task string, slot uint32) a
 
 // needsInstance reports whether the slot should have an instance. System jobs have no fixed set of slots.
 func needsInstance(job *api.Job, task string, slot uint32) bool {
+	if job.Stopped || job.Launches() || job.Type.EveryNode() {
+		return false
+	}
 	t := job.Task(task)
-	return t != nil && int(slot) < t.Count && !job.Stopped && !job.Launches() && !job.Type.EveryNode()
+	return t != nil && int(slot) < t.Count
 }
 
 // shownRows returns the rows of a slot that count as instances, starting with the current instance. A stopped job keeps
@@ -228,7 +240,11 @@ func shownRows(job *api.Job, rows []model.AllocationRow) []model.AllocationRow {
 		if t == nil || int(r.Slot) >= job.Slots(t) {
 			return true
 		}
-		return !job.Stopped && (r.Desired == api.DesiredStop || (r.Phase == api.PhaseLost && job.Type.EveryNode()))
+		if job.Stopped {
+			return false
+		}
+		nodeGone := r.Phase == api.PhaseLost && job.Type.EveryNode()
+		return r.Desired == api.DesiredStop || nodeGone
 	})
 	slices.SortFunc(rows, fsm.CurrentFirst)
 	return rows

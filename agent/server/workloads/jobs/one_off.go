@@ -90,8 +90,10 @@ func forecastReleases(f *api.Forecast, snapshot *fsm.Snapshot, jobs []*api.Job) 
 
 func singleWriterNote(t *api.Task) (note api.Reason) {
 	for _, v := range t.Mounts() {
+		if !v.OneWriter() {
+			continue
+		}
 		switch {
-		case !v.OneWriter():
 		case slices.Contains(t.Release.Volumes, v.Name):
 			return reason.ReleaseWillStop.New(v.Name)
 		case note == "":

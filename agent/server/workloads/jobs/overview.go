@@ -29,7 +29,9 @@ func (s *Service) JobOverview(ctx context.Context, name string, q api.Query) (*a
 		if target := snapshot.RevertTarget(name, ""); target != nil {
 			o.RevertTo = target.Version
 		}
-		if l := job.Launched; l != nil && l.Note != "" && job.Periodic != nil {
+		l := job.Launched
+		skippedRun := l != nil && l.Note != ""
+		if skippedRun && job.Periodic != nil {
 			o.Warnings = append(o.Warnings, wording.JobWarning(name,
 				"The run at "+job.Periodic.Local(l.Time)+" was not started: "+wording.Reason(l.Note), ""))
 		}

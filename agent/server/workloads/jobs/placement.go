@@ -81,8 +81,11 @@ func taskToExplain(snapshot *fsm.Snapshot, job *api.Job, name string) (*api.Task
 	if e := snapshot.Open(job.Name); e != nil {
 		for i := range e.Explanations {
 			x := &e.Explanations[i]
+			if name != "" && name != x.Task {
+				continue
+			}
 			lines := wording.Explanation(x, time.Time{})
-			if t := job.Task(x.Task); t != nil && len(lines) > 0 && (name == "" || name == x.Task) {
+			if t := job.Task(x.Task); t != nil && len(lines) > 0 {
 				return t, lines
 			}
 		}

@@ -177,8 +177,10 @@ func warnAboutMaximums(f *api.Forecast, snapshot *fsm.Snapshot, jobs []*api.Job,
 	for i, job := range whatif.Plan(snapshot, largest, o).Jobs {
 		for _, atMax := range job.Tasks {
 			k := slices.IndexFunc(f.Jobs[i].Tasks, func(t api.TaskForecast) bool { return t.Task == atMax.Task })
-			if warning := wording.MaximumWarning(&atMax); warning != "" && k >= 0 &&
-				f.Jobs[i].Tasks[k].Wanted < atMax.Wanted {
+			if k < 0 || f.Jobs[i].Tasks[k].Wanted >= atMax.Wanted {
+				continue
+			}
+			if warning := wording.MaximumWarning(&atMax); warning != "" {
 				f.Jobs[i].Tasks[k].Obstacles = append(f.Jobs[i].Tasks[k].Obstacles, warning)
 			}
 		}

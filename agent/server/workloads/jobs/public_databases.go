@@ -27,8 +27,11 @@ var databasePorts = [...]databasePort{
 
 // openedBy reports whether p lets other machines reach the database, judging by either of its numbers.
 func (d databasePort) openedBy(p api.Port) bool {
+	if !p.OpenToOthers() || p.UDP() {
+		return false
+	}
 	inside := api.Port{Static: p.To, Count: p.Count}
-	return p.OpenToOthers() && !p.UDP() && (p.Holds(d.number) || inside.Holds(d.number))
+	return p.Holds(d.number) || inside.Holds(d.number)
 }
 
 // publicDatabase is a database port that a submission opens.

@@ -36,7 +36,9 @@ func (s *Service) JobResults(ctx context.Context, name string, q api.Query) ([]a
 	runs, meta, err := replica.Read(ctx, s.replica, q, replica.Lookup[[]api.Run]{
 		Keys: launcherKeys(name, key),
 		Get: func(snapshot *fsm.Snapshot) ([]api.Run, error) {
-			if j := snapshot.Job(name); j != nil && q.Index != 0 && q.Index < j.DeletedResults {
+			j := snapshot.Job(name)
+			missedResults := j != nil && q.Index < j.DeletedResults
+			if q.Index != 0 && missedResults {
 				return nil, api.Errorf(api.CodeTooOld, "job %q has deleted results that you have not read. Read the rest without an index, and raise keep in its parameterized block", name)
 			}
 			seen = max(seen, snapshot.TableIndex(key))

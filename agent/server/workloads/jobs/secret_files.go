@@ -34,11 +34,13 @@ func (s *Service) addSecretFiles(jobs []*api.Job, built []api.BuiltImage) error 
 
 func (s *Service) addArtifactSecrets(j, current *api.Job, t *api.Task, built []api.BuiltImage) error {
 	for _, a := range t.Artifacts {
+		if !a.KeepsModes() {
+			continue
+		}
 		i := slices.IndexFunc(built, func(b api.BuiltImage) bool {
 			return b.Job == j.Name && b.Task == t.Name && b.Artifact == a.Name
 		})
 		switch {
-		case !a.KeepsModes():
 		case i >= 0:
 			t.SecretFiles = append(t.SecretFiles, filesIn(built[i].SecretFiles, a.SecretPrefix())...)
 		case current != nil && current.Task(t.Name) != nil:
@@ -112,7 +114,11 @@ func lostSecretFiles(current, j *api.Job) (found []api.Problem) {
 		}
 		for _, a := range t.Artifacts {
 			for _, f := range current.Task(t.Name).SecretFiles {
-				if name, ok := f.PathIn(a.SecretPrefix()); ok && name != "" && filesIn(t.SecretFiles, f.Name) == nil {
+				name, ok := f.PathIn(a.SecretPrefix())
+				if !ok || name == "" {
+					continue
+				}
+				if filesIn(t.SecretFiles, f.Name) == nil {
 					found = append(found, wording.JobWarning(j.Name,
 						fmt.Sprintf("task %q no longer gets the secret file %s from %s", t.Name, name, a.Source),
 						"If the task needs it, run the job on the computer that has it."))

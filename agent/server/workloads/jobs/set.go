@@ -25,6 +25,7 @@ func checkSet(sub api.Submission) error {
 	case len(sub.Set) > MaxFileName || strings.ContainsFunc(sub.Set, unicode.IsControl):
 		return api.Errorf(api.CodeInvalid, "the name of a set must be one line of at most %d bytes", MaxFileName)
 	case len(sub.More) == 0:
+		return nil
 	case sub.Source == "":
 		return api.Errorf(api.CodeInvalid, "More needs Source, and cannot be combined with Job")
 	case len(sub.More) >= maxSetFiles || size > api.MaxSourceBytes:

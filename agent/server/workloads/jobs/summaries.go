@@ -46,7 +46,8 @@ func (s *Service) JobSummaries(ctx context.Context, f api.JobFilter, q api.Query
 					continue
 				}
 				namespaces[j.Namespace()] = true
-				if !strings.Contains(j.Name, search) || (f.Namespace != "" && f.Namespace != j.Namespace()) {
+				otherNamespace := f.Namespace != "" && f.Namespace != j.Namespace()
+				if otherNamespace || !strings.Contains(j.Name, search) {
 					continue
 				}
 				l := listJob(inspector, j)
@@ -56,7 +57,8 @@ func (s *Service) JobSummaries(ctx context.Context, f api.JobFilter, q api.Query
 				if l.problem != nil {
 					page.Problems++
 				}
-				if f.Status == "" || f.Status == l.status || (f.Status == api.FilterProblems && l.problem != nil) {
+				wantedProblem := f.Status == api.FilterProblems && l.problem != nil
+				if f.Status == "" || f.Status == l.status || wantedProblem {
 					matches = append(matches, l)
 				}
 			}
@@ -99,7 +101,8 @@ func listJob(in *inspector, j *api.Job) listedJob {
 	summary := in.Summary(j.Name)
 	l := listedJob{job: j, status: summary.Status}
 	// Most jobs are fully healthy, so check the counters first to avoid scanning their instances.
-	if summary.Status != api.JobRunning || summary.Healthy < summary.Desired || j.GetsTokens() {
+	fullyHealthy := summary.Status == api.JobRunning && summary.Healthy >= summary.Desired
+	if !fullyHealthy || j.GetsTokens() {
 		l.problem = problemOf(in, j)
 		if l.problem != nil {
 			l.problem.Hint = ""

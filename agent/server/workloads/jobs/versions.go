@@ -120,7 +120,8 @@ func (s *Service) TagVersion(_ context.Context, name string, r api.TagRequest, w
 
 // validateVersionName rejects invalid version names before they are written to the log.
 func validateVersionName(field, text string, optional bool) error {
-	if (text == "" && !optional) || len(text) > api.MaxNameLength {
+	missing := text == "" && !optional
+	if missing || len(text) > api.MaxNameLength {
 		return api.Errorf(api.CodeInvalid, "invalid %s %.80q: use a number, a tag, %s or %s", field, text,
 			api.VersionCurrent, api.VersionPrevious)
 	}

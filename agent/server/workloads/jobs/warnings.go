@@ -58,7 +58,10 @@ func allowWarnings(before *fsm.Snapshot, jobs []*api.Job) (found []api.Problem) 
 			return false
 		}
 		job := cmp.Or(submitted[name], before.Job(name))
-		return job == nil || (task != "" && job.Task(task) == nil)
+		if job == nil {
+			return true
+		}
+		return task != "" && job.Task(task) == nil
 	}
 	for _, j := range jobs {
 		for _, t := range j.Tasks {

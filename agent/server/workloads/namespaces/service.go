@@ -53,10 +53,11 @@ func (s *Service) Namespace(ctx context.Context, name string, q api.Query) (*api
 		Keys: namespaceKeys,
 		Get: func(snapshot *fsm.Snapshot) (*api.Namespace, error) {
 			n := snapshot.Namespace(name)
-			if n.Jobs == 0 && n.Preview == nil && api.IsPreview(name) {
+			unused := n.Jobs == 0 && n.Preview == nil
+			if unused && api.IsPreview(name) {
 				return nil, api.Errorf(api.CodeNotFound, "preview %q not found", name)
 			}
-			if n.Jobs == 0 && n.Preview == nil && n.Quota == (api.Quota{}) && name != api.DefaultNamespace {
+			if unused && n.Quota == (api.Quota{}) && name != api.DefaultNamespace {
 				return nil, api.Errorf(api.CodeNotFound, "namespace %q has no jobs and no quota", name)
 			}
 			return n, nil

@@ -118,7 +118,8 @@ func (a *adapter) adaptJob(j *api.Job) error {
 func (a *adapter) shrink(t *api.Task) {
 	// The members of a replica set know of each other, and may not start alone.
 	members := t.StableAddress || slices.ContainsFunc(t.Volumes, func(v api.VolumeRequest) bool { return v.Replicated })
-	if t.Scale != nil || (t.Count > 1 && !members) {
+	canScaleDown := t.Count > 1 && !members
+	if t.Scale != nil || canScaleDown {
 		t.Scale = nil
 		t.Count = 1
 		t.Parallel = 0
@@ -150,7 +151,10 @@ func (a *adapter) routeWebPorts(j *api.Job, t *api.Task) {
 	}
 	for _, p := range t.Ports {
 		number := cmp.Or(p.To, p.Static)
-		if j.Type.Completes() || !p.IsPublic() || slices.Contains(routed, number) || !servesHTTP(t, p) {
+		if j.Type.Completes() || !p.IsPublic() {
+			continue
+		}
+		if slices.Contains(routed, number) || !servesHTTP(t, p) {
 			continue
 		}
 		host := a.host(label)
@@ -165,13 +169,23 @@ func (a *adapter) routeWebPorts(j *api.Job, t *api.Task) {
 
 // servesHTTP recognizes a web port by its label, its check, or the numbers that web servers and frameworks use.
 func servesHTTP(t *api.Task, p api.Port) bool {
-	usual := func(n int) bool {
-		return slices.Contains([]int{80, 2368, 4000, 4200, 4321, 5000, 5173, 8501, 8888}, n) ||
-			(n >= 3000 && n <= 3010) || (n >= 8000 && n <= 8090)
+	if p.UDP() || p.Count != 0 {
+		return false
 	}
-	checked := func(c api.Check) bool { return c.Type == api.CheckHTTP && c.Port == p.Label }
-	return !p.UDP() && p.Count == 0 && (p.Label == "http" || p.Label == "web" || usual(cmp.Or(p.To, p.Static)) ||
-		p.Static == 80 || p.Static == 8080 || slices.ContainsFunc(t.Checks, checked))
+	labeled := p.Label == "http" || p.Label == "web"
+	usualNumber := isWebPort(cmp.Or(p.To, p.Static)) || p.Static == 80 || p.Static == 8080
+	checked := slices.ContainsFunc(t.Checks, func(c api.Check) bool {
+		return c.Type == api.CheckHTTP && c.Port == p.Label
+	})
+	return labeled || usualNumber || checked
+}
+
+// isWebPort reports whether web servers or frameworks usually listen on a port.
+func isWebPort(n int) bool {
+	if slices.Contains([]int{80, 2368, 4000, 4200, 4321, 5000, 5173, 8501, 8888}, n) {
+		return true
+	}
+	return (n >= 3000 && n <= 3010) || (n >= 8000 && n <= 8090)
 }
 
 func portName(p api.Port) string {

@@ -62,8 +62,11 @@ func (a *adapter) chooseHosts(jobs []*api.Job) {
 
 func (a *adapter) warnAboutCookies(j *api.Job, host string) {
 	site := strings.TrimPrefix(strings.TrimPrefix(host, "www."), "*.")
-	if strings.Contains(site, ".") && strings.HasSuffix("."+a.domain, "."+site) && len(a.Warnings) == 0 &&
-		a.snapshot.Preview(j.Namespace()) == nil {
+	belowSite := strings.Contains(site, ".") && strings.HasSuffix("."+a.domain, "."+site)
+	if !belowSite {
+		return
+	}
+	if len(a.Warnings) == 0 && a.snapshot.Preview(j.Namespace()) == nil {
 		a.Warnings = append(a.Warnings, wording.JobWarning(j.Name,
 			fmt.Sprintf("the previews are below %s, so browsers can share its cookies with them", site),
 			"Give the previews a domain of their own."))
@@ -183,13 +186,13 @@ func setURLs(jobs []*api.Job) {
 func firstURL(tasks ...*api.Task) string {
 	for _, t := range tasks {
 		for _, r := range t.Routes {
-			switch {
-			case r.Redirect != "":
-			case r.TLS == api.RouteTLSOff || strings.HasSuffix(r.Host, ".localhost"):
-				return "http://" + r.Host
-			default:
-				return "https://" + r.Host
+			if r.Redirect != "" {
+				continue
 			}
+			if r.TLS == api.RouteTLSOff || strings.HasSuffix(r.Host, ".localhost") {
+				return "http://" + r.Host
+			}
+			return "https://" + r.Host
 		}
 	}
 	return ""

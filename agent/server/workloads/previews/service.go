@@ -113,7 +113,8 @@ func relieveDisks(state *loop.State) (loop.Wakeup, error) {
 func (s *Service) advance(ctx context.Context, state *loop.State, p api.Preview) error {
 	snapshot := state.Machine.Snapshot()
 	left, current := snapshot.PreviewRemains(p.Namespace), snapshot.Preview(p.Namespace)
-	if current == nil || !current.Deleting || left.Advances() {
+	deleting := current != nil && current.Deleting
+	if !deleting || left.Advances() {
 		return state.Apply(&fsm.DeletePreview{Namespace: p.Namespace, IfExpired: true})
 	}
 	if left.HasJobs() {

@@ -84,9 +84,11 @@ func (p *Promotion) promoteJob(j *api.Job, name string) error {
 }
 
 func (p *Promotion) rolledOut(j *api.Job) bool {
+	if j.Held() || p.snapshot.Summary(j.Name).Status == api.JobFailed {
+		return false
+	}
 	d := p.snapshot.Deployment(j.Name)
-	return !j.Held() && p.snapshot.Summary(j.Name).Status != api.JobFailed &&
-		(j.Stable || d == nil || d.Status == api.DeploymentSuccessful)
+	return j.Stable || d == nil || d.Status == api.DeploymentSuccessful
 }
 
 func (p *Promotion) warn(j *api.Job, summary, hint string) {
@@ -132,8 +134,10 @@ func (p *Promotion) promoteTask(j *api.Job, t *api.Task, source *api.Job) error 
 // warnAboutFiles names the mounted files that are not the tested ones. They may be meant to differ, or be code.
 func (p *Promotion) warnAboutFiles(j *api.Job, tested *api.Task) {
 	for _, b := range p.uploaded {
-		a := tested.Artifact(b.Artifact)
-		if b.Job == j.Name && b.Task == tested.Name && a != nil && a.Digest != b.Digest {
+		if b.Job != j.Name || b.Task != tested.Name {
+			continue
+		}
+		if a := tested.Artifact(b.Artifact); a != nil && a.Digest != b.Digest {
 			p.warn(j, fmt.Sprintf("task %q mounts other files than the %s that was tested", tested.Name, a.Source),
 				"They come from this computer. To promote code, put it into the image.")
 		}
@@ -149,12 +153,14 @@ func (p *Promotion) warnAboutFiles(j *api.Job, tested *api.Task) {
 func (p *Promotion) promoteImage(j *api.Job, t *api.Task, source *api.Job, image *string, tested string) error {
 	name, wanted, _ := strings.Cut(*image, "@")
 	testedName, digest, _ := strings.Cut(tested, "@")
-	if api.CanonicalImage(name) != api.CanonicalImage(testedName) || (wanted != "" && wanted != digest) {
+	otherDigest := wanted != "" && wanted != digest
+	if api.CanonicalImage(name) != api.CanonicalImage(testedName) || otherDigest {
 		return fmt.Errorf("task %q runs %s there, but the file says %s: use the same image", t.Name,
 			api.ShortImage(tested), api.ShortImage(*image))
 	}
 	if !api.IsClusterImage(name) {
-		if digest != "" && wanted == "" && p.keepsPin(j, t, name, digest) {
+		addsPin := digest != "" && wanted == ""
+		if addsPin && p.keepsPin(j, t, name, digest) {
 			return fmt.Errorf("task %q has data, and %s is another image there: to switch to it, add -pull", t.Name, name)
 		}
 		*image = tested
@@ -180,10 +186,14 @@ func (p *Promotion) promoteImage(j *api.Job, t *api.Task, source *api.Job, image
 // keepsPin follows the rule for moved tags: a database is only upgraded, or downgraded, when the user asks for it.
 func (p *Promotion) keepsPin(j *api.Job, t *api.Task, name, digest string) bool {
 	current := p.snapshot.Job(j.Name)
-	if current == nil || current.Task(t.Name) == nil || t.Pull == api.PullAlways || p.pull == api.PullAll {
+	if current == nil || current.Task(t.Name) == nil {
 		return false
 	}
-	if hasData := t.KeepsData() || (j.AutoVolumes && current.Task(t.Name).KeepsData()); !hasData {
+	if t.Pull == api.PullAlways || p.pull == api.PullAll {
+		return false
+	}
+	hasData := t.KeepsData() || (j.AutoVolumes && current.Task(t.Name).KeepsData())
+	if !hasData {
 		return false
 	}
 	return slices.ContainsFunc(current.Task(t.Name).ImageNames(), func(image *string) bool {

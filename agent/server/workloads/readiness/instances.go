@@ -62,7 +62,11 @@ func (j *judge) survey() {
 }
 
 func (j *judge) recheckAt(t time.Time) {
-	if left := t.Sub(j.Now); left > 0 && (j.out.RecheckIn == 0 || left < j.out.RecheckIn) {
+	left := t.Sub(j.Now)
+	if left <= 0 {
+		return
+	}
+	if j.out.RecheckIn == 0 || left < j.out.RecheckIn {
 		j.out.RecheckIn = left
 	}
 }
@@ -72,10 +76,15 @@ func (j *judge) recheckAt(t time.Time) {
 func (j *judge) count() {
 	batch, working := j.Job.Type.Completes(), 0
 	for _, a := range j.instances {
-		switch {
-		case batch && a.Phase == api.PhaseComplete && (j.isCurrent(a) || j.evaluated()):
+		completed := batch && a.Phase == api.PhaseComplete
+		if completed && (j.isCurrent(a) || j.evaluated()) {
 			j.out.Ready++
-		case !j.isCurrent(a), j.isDone(j.Job.Task(a.Task), a.Slot):
+			continue
+		}
+		if !j.isCurrent(a) || j.isDone(j.Job.Task(a.Task), a.Slot) {
+			continue
+		}
+		switch {
 		case j.isWorking(a):
 			working++
 		case isHealthy(a):
@@ -101,7 +110,9 @@ func (j *judge) count() {
 		j.out.Ready += j.Summary.Counts.Queued - j.notPlaced()
 		j.out.Started = working > 0 && j.out.Ready+working >= j.out.Desired && len(j.surplus)+j.out.Retiring == 0
 	}
-	j.out.Started = j.out.Started || (j.Job.IsArray() && working > 0 && j.failing+j.outdated == 0)
+	if j.Job.IsArray() && working > 0 && j.failing+j.outdated == 0 {
+		j.out.Started = true
+	}
 }
 
 // isDone reports whether a slot of a service has completed.
@@ -132,8 +143,11 @@ func (j *judge) countSlots() (healthy, failing map[string]int) {
 	good := map[slot]bool{}
 	for _, a := range j.Allocations {
 		t, s := j.Job.Task(a.Task), slot{a.Task, a.Slot}
-		if t != nil && a.Slot < t.Count && a.Desired == api.DesiredRun &&
-			(isHealthy(a) || (a.ReplacedBy == "" && j.isHopeless(a))) {
+		wanted := t != nil && a.Slot < t.Count && a.Desired == api.DesiredRun
+		if !wanted {
+			continue
+		}
+		if isHealthy(a) || (a.ReplacedBy == "" && j.isHopeless(a)) {
 			good[s] = good[s] || isHealthy(a)
 		}
 	}
@@ -181,7 +195,10 @@ func (j *judge) staysUnhealthy(a *api.Allocation) bool {
 	// The checks of a slow program fail until it is up. If there is a deployment, it decides how long to wait, unless
 	// the program is evidently up and listens somewhere else.
 	slow := (j.Deploying() && !a.ListensElsewhere) || j.Now.Before(j.startDeadline(a))
-	return a.Health == api.HealthUnhealthy && !restarts && !j.Job.Type.Completes() && !slow
+	if restarts || slow {
+		return false
+	}
+	return a.Health == api.HealthUnhealthy && !j.Job.Type.Completes()
 }
 
 // startDeadline returns when an instance of this version must be healthy. It is zero for all other instances.
@@ -207,9 +224,13 @@ func (j *judge) notPlaced() (n int) {
 	if e == nil || e.JobVersion < j.Job.Version {
 		return 0
 	}
+	blocked := e.Status == api.EvalBlocked && j.Job.Parent == ""
 	for i := range e.Explanations {
 		x := &e.Explanations[i]
-		if x.Retry == nil && (x.GaveUp || (e.Status == api.EvalBlocked && j.Job.Parent == "")) {
+		if x.Retry != nil {
+			continue
+		}
+		if x.GaveUp || blocked {
 			n += x.Wanted - x.Placed - x.Waiting
 		}
 	}
@@ -218,7 +239,8 @@ func (j *judge) notPlaced() (n int) {
 
 // reasons explains why the version is not ready.
 func (j *judge) reasons() (out []string) {
-	if j.Job.Stopped || j.out.NoNodes || (j.Release.Failed && !j.deploymentFailed()) {
+	onlyReleaseFailed := j.Release.Failed && !j.deploymentFailed()
+	if j.Job.Stopped || j.out.NoNodes || onlyReleaseFailed {
 		return nil // The summary says it all.
 	}
 	cause := ""
@@ -247,8 +269,14 @@ func (j *judge) reasons() (out []string) {
 func (j *judge) messages(cause string) (out []string) {
 	seen := map[string]bool{"": true}
 	for _, a := range j.instances {
-		if j.isCurrent(a) && !isHealthy(a) && !seen[a.Message] && !strings.HasSuffix(cause, ": "+a.Message) &&
-			!j.isDone(j.Job.Task(a.Task), a.Slot) && len(out) < maxMessages {
+		if !j.isCurrent(a) || isHealthy(a) {
+			continue
+		}
+		repeated := seen[a.Message] || strings.HasSuffix(cause, ": "+a.Message)
+		if repeated || j.isDone(j.Job.Task(a.Task), a.Slot) {
+			continue
+		}
+		if len(out) < maxMessages {
 			out = append(out, a.Name+": "+a.Message)
 			seen[a.Message] = true
 		}

@@ -62,10 +62,11 @@ func Judge(status *api.JobStatus, f Facts) api.Readiness {
 
 func (j *judge) version() (api.ReadinessState, string) {
 	e := j.Evaluation
+	paused := j.deployment != nil && j.deployment.Status == api.DeploymentPaused
 	switch {
 	case j.Job.Stopped:
 		return api.ReadinessFailed, fmt.Sprintf("job %q was stopped", j.Job.Name)
-	case j.deploymentFailed() || (j.deployment != nil && j.deployment.Status == api.DeploymentPaused):
+	case j.deploymentFailed() || paused:
 		return j.halted()
 	case j.Release.Failed:
 		return api.ReadinessFailed, j.name() + " cannot start: " + wording.Reason(j.Release.Reason())
@@ -87,8 +88,8 @@ func (j *judge) version() (api.ReadinessState, string) {
 	return j.byInstances()
 }
 
-// halted judges a version whose deployment is paused or has failed. Its instances may have got there after all, for
-// example a slow program after the deadline.
+// halted judges a version whose deployment is paused or has failed. Its instances may still have become ready. For
+// example, a slow program may have started after the deadline.
 func (j *judge) halted() (api.ReadinessState, string) {
 	d := j.deployment
 	state, summary := j.byInstances()
@@ -102,8 +103,8 @@ func (j *judge) halted() (api.ReadinessState, string) {
 	return api.ReadinessFailed, "deployment of " + j.name() + " failed"
 }
 
-// duringDeployment leaves success to the deployment. It leaves failure to it as well if something follows from that,
-// unless the update is already known to be stuck.
+// duringDeployment never reports success, because the deployment decides that. The deployment also decides about
+// failure if it has canaries or would be reverted, unless the update is already known to be stuck.
 func (j *judge) duringDeployment() (api.ReadinessState, string) {
 	canaries, healthy := 0, true
 	for _, t := range j.deployment.Tasks {
@@ -130,15 +131,18 @@ func (j *judge) byInstances() (api.ReadinessState, string) {
 	everyNode := j.Job.Type.EveryNode()
 	var failure string
 	switch {
-	case everyNode && !j.evaluated() && j.failing == 0: // The scheduler has not chosen the nodes yet.
+	case everyNode && !j.evaluated() && j.failing == 0:
+		return j.waiting() // The scheduler has not chosen the nodes yet.
 	case everyNode && desired == 0:
 		failure = j.name() + " is not running on any node"
 	case ready >= desired && len(j.surplus)+j.out.Retiring > 0:
+		return j.waiting()
 	case ready >= desired:
 		return api.ReadinessReady, fmt.Sprintf("%s: %d of %d instances %s", j.name(), ready, desired, j.goal)
 	case j.out.NoNodes:
 		failure = "the cluster has no clients"
-	case len(j.surplus) > 0 && j.Deploying() && j.notPlaced() == j.failing: // They may hold what the others need.
+	case len(j.surplus) > 0 && j.Deploying() && j.notPlaced() == j.failing:
+		return j.waiting() // The surplus instances may hold what the others need.
 	case j.failing > 0 && j.starting == 0 && j.out.Retiring == 0:
 		which := "instances"
 		if j.outdated > 0 {
@@ -157,11 +161,14 @@ func (j *judge) waiting() (api.ReadinessState, string) {
 		fmt.Sprintf("%s has %d of %d instances %s", j.name(), j.out.Ready, j.out.Desired, j.goal)
 }
 
-// judgeTasks serves those who have scaled a task. They don't care about another task, or about a deployment that goes
-// nowhere.
+// judgeTasks judges each task on its own, for users who have scaled one. They don't care about the other tasks, or
+// about a deployment that is stuck.
 func (j *judge) judgeTasks() {
+	if j.Job.Stopped || j.Job.Type != api.JobService {
+		return
+	}
 	settled := j.Deployment == nil || (j.deployment != nil && j.deployment.Status == api.DeploymentSuccessful)
-	if j.Job.Stopped || j.Job.Type != api.JobService || (settled && j.out.State == api.ReadinessReady) {
+	if settled && j.out.State == api.ReadinessReady {
 		return
 	}
 	healthy, failing := j.countSlots()
@@ -192,13 +199,22 @@ func (j *judge) deploymentNote() string {
 
 func (j *judge) deploymentFailed() bool {
 	d := j.deployment
-	return d != nil && (d.Status == api.DeploymentFailed || d.Status == api.DeploymentReverted)
+	if d == nil {
+		return false
+	}
+	return d.Status == api.DeploymentFailed || d.Status == api.DeploymentReverted
 }
 
 // evaluated reports whether the scheduler has finished evaluating this version.
 func (j *judge) evaluated() bool {
+	if j.Job.Run.Queued {
+		return false
+	}
 	e := j.Evaluation
-	return !j.Job.Run.Queued && (e == nil || (e.JobVersion >= j.Job.Version && !e.Status.Open()))
+	if e == nil {
+		return true
+	}
+	return e.JobVersion >= j.Job.Version && !e.Status.Open()
 }
 
 func (j *judge) stalled() bool { return !j.Now.Before(j.progressAt.Add(ProgressTimeout)) }
@@ -207,8 +223,10 @@ func (j *judge) retrying() bool {
 	if j.Job.Stopped || j.deploymentFailed() || j.Release.Failed {
 		return false
 	}
-	return (j.Evaluation != nil && j.Evaluation.Status.Open()) ||
-		slices.ContainsFunc(j.instances, func(a *api.Allocation) bool {
-			return j.isCurrent(a) && !a.Phase.Terminal() && a.Phase != api.PhaseRunning
-		})
+	if j.Evaluation != nil && j.Evaluation.Status.Open() {
+		return true
+	}
+	return slices.ContainsFunc(j.instances, func(a *api.Allocation) bool {
+		return j.isCurrent(a) && !a.Phase.Terminal() && a.Phase != api.PhaseRunning
+	})
 }

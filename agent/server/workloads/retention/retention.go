@@ -27,7 +27,8 @@ func (r *Loop) pass(now time.Time) (loop.Wakeup, error) {
 		Pause: reapInterval}
 	snapshot := r.Machine.Snapshot()
 	garbage, due := Due(snapshot), snapshot.Due()
-	if garbage == nil && (due == 0 || due > now.UnixNano()) {
+	expired := due != 0 && due <= now.UnixNano()
+	if garbage == nil && !expired {
 		if due != 0 {
 			wake.At = time.Unix(0, due)
 		}

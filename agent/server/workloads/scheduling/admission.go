@@ -108,7 +108,8 @@ func (a *admission) take(who string) bool {
 		b.recent = b.recent[1:]
 	}
 	sample := b.recent[0]
-	return time.Since(sample.at) < maxLag || !inTransit(a.snapshot(), sample.job) || b.allowance.Allow()
+	hasBacklog := time.Since(sample.at) >= maxLag && inTransit(a.snapshot(), sample.job)
+	return !hasBacklog || b.allowance.Allow()
 }
 
 func (a *admission) record(who string, s submission) {

@@ -78,7 +78,10 @@ func nextBatch(snapshot *fsm.Snapshot, now time.Time, size int) []*api.Evaluatio
 	}
 	for _, e := range snapshot.RunnableAt(now.UnixNano(), 0) {
 		namespace := api.RootNamespaceOf(e.Job)
-		if e.Priority == first[size-1].Priority && counts[namespace] < size/10 && !slices.Contains(first, e) {
+		if e.Priority != first[size-1].Priority {
+			continue
+		}
+		if counts[namespace] < size/10 && !slices.Contains(first, e) {
 			batch = append(batch, e)
 			counts[namespace]++
 		}

@@ -34,7 +34,8 @@ func (p *pacer) admit(evaluations []*api.Evaluation, now time.Time) (admitted []
 	for _, e := range evaluations {
 		last, tried := p.jobs[e.Job]
 		due := last.at.Add(retryDelay(e.Rejections))
-		if !tried || e.ModifyIndex > last.index || !now.Before(due) {
+		firstAttempt := !tried || e.ModifyIndex > last.index
+		if firstAttempt || !now.Before(due) {
 			admitted = append(admitted, e)
 			continue
 		}
@@ -51,8 +52,12 @@ func (p *pacer) planned(plan *model.Plan, after *fsm.Snapshot, now time.Time) {
 	for i := range plan.Jobs {
 		j := &plan.Jobs[i]
 		e := after.Evaluation(j.Evaluation)
-		changed := len(j.Placements)+len(j.Stops)+len(j.InPlace)+len(j.Preemptions) > 0 && e != nil && e.Rejections == 0
-		if e == nil || e.Status != api.EvalPending || changed {
+		if e == nil || e.Status != api.EvalPending {
+			delete(p.jobs, j.Job)
+			continue
+		}
+		hasChanges := len(j.Placements)+len(j.Stops)+len(j.InPlace)+len(j.Preemptions) > 0
+		if hasChanges && e.Rejections == 0 { // The plan made progress.
 			delete(p.jobs, j.Job)
 			continue
 		}

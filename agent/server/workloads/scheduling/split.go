@@ -43,7 +43,8 @@ func (s *splitter) last() *model.Plan { return s.parts[len(s.parts)-1] }
 
 // fit starts a new chunk if the current one is non-empty and doesn't have room for the given changes and bytes.
 func (s *splitter) fit(changes, bytes int) (begun bool) {
-	if (s.freeChanges >= changes && s.freeBytes >= bytes) || len(s.last().Jobs) == 0 {
+	hasRoom := s.freeChanges >= changes && s.freeBytes >= bytes
+	if hasRoom || len(s.last().Jobs) == 0 {
 		return false
 	}
 	s.begin()
