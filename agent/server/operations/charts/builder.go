@@ -85,8 +85,9 @@ func (b *builder) limit(ids []string, noun string) []string {
 
 // add merges a node's history, which may be nil if the node is silent.
 func (b *builder) add(from source, h *rpc.History) {
+	noHistory := h == nil || len(h.Series) == 0
 	switch {
-	case from.silent && (h == nil || len(h.Series) == 0):
+	case from.silent && noHistory:
 		b.missing = append(b.missing, from.name)
 		return
 	case from.silent:
@@ -123,7 +124,8 @@ func (r *routeSeries) add(machine, route []rpc.Point, full bool) {
 	}
 	for _, edge := range machine {
 		t := traffic[edge.At]
-		if edge.EdgeSeconds < 1 || (t == nil && full) {
+		mayBeDropped := t == nil && full
+		if edge.EdgeSeconds < 1 || mayBeDropped {
 			continue
 		}
 		sum := r.points[edge.At]

@@ -45,8 +45,9 @@ func (b *builder) markEvents(snapshot *fsm.Snapshot, job string) {
 	for _, e := range snapshot.Timeline(job) {
 		view := wording.Event(e, snapshot.Text(), snapshot.NodeName)
 		ended := e.Type == model.EventRestarted || e.Type == model.EventFailed
-		if (ended && reason.Has(e.Detail, reason.CheckRestart, reason.MaxRun)) ||
-			(e.Type == model.EventKilled && reason.Has(e.Detail, reason.KillTimeout)) {
+		killedByCheckOrMaxRun := ended && reason.Has(e.Detail, reason.CheckRestart, reason.MaxRun)
+		killedAfterTimeout := e.Type == model.EventKilled && reason.Has(e.Detail, reason.KillTimeout)
+		if killedByCheckOrMaxRun || killedAfterTimeout {
 			b.mark(view.At, api.MarkKill, e.Task, view.Text)
 		}
 	}

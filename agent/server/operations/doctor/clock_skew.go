@@ -53,7 +53,8 @@ func checkClocks(f *Facts, found *findings) {
 			skew, direction = behind, "behind"
 		}
 		if skew > maxSkew {
-			urgent := skew >= urgentNodeSkew || (m.Node == nil && skew >= urgentServerSkew)
+			isServer := m.Node == nil
+			urgent := skew >= urgentNodeSkew || (isServer && skew >= urgentServerSkew)
 			found.add(skewed.urgentIf(urgent), m.Name, "%s %s %s", brief.Duration(skew.Round(time.Second)), direction,
 				median.Name)
 		}

@@ -107,7 +107,10 @@ func checkGossip(f *Facts, found *findings) {
 	}
 	for _, m := range f.agents() {
 		needsNoPorts := m.Node != nil && m.Node.BehindNAT()
-		if m.Gossip != api.MemberAlive && !needsNoPorts && m.Facts.Uptime >= gossipSettleTime {
+		if m.Gossip == api.MemberAlive || needsNoPorts {
+			continue
+		}
+		if m.Facts.Uptime >= gossipSettleTime {
 			found.add(blocked, m.Name, "gossip status: %s", cmp.Or(m.Gossip, "unknown"))
 		}
 	}
@@ -191,8 +194,9 @@ func checkNodeLoss(f *Facts, found *findings) {
 			continue
 		}
 		node := "a node"
-		if kind := n.Lacks.Kind; kind == api.FilterConstraint || kind == api.FilterVolume || kind == api.FilterDriver ||
-			kind == api.FilterDevice || kind == api.FilterDatacenter || kind == api.FilterShared {
+		switch n.Lacks.Kind {
+		case api.FilterConstraint, api.FilterVolume, api.FilterDriver, api.FilterDevice, api.FilterDatacenter,
+			api.FilterShared:
 			node = "a node that meets the task's requirement (" + wording.Filter(n.Lacks) + ")"
 		}
 		found.add(warning("Not enough capacity to survive a node failure",

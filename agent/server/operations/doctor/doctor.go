@@ -142,7 +142,7 @@ func Diagnose(f *Facts, ignore []string) *api.DoctorReport {
 	report := &api.DoctorReport{Findings: []api.Problem{}, Servers: len(responding(f.Servers)),
 		Nodes: len(responding(f.Nodes))}
 	for _, c := range checks() {
-		if (c.production && f.Dev) || slices.Contains(ignore, c.name) {
+		if !c.appliesTo(f) || slices.Contains(ignore, c.name) {
 			continue
 		}
 		found := &findings{check: c.name}
@@ -157,17 +157,21 @@ func Diagnose(f *Facts, ignore []string) *api.DoctorReport {
 	return report
 }
 
+// appliesTo reports whether the check makes sense for the cluster. A production check skips a development agent.
+func (c check) appliesTo(f *Facts) bool { return !c.production || !f.Dev }
+
 // Problems runs the selected checks, and returns the findings that belong in the cluster's list of problems: the
 // errors, and the warnings about work that isn't being done. The others are advice. f.Status must have no problems.
 func Problems(f *Facts, selects func(check string) bool) (problems []api.Problem) {
 	for _, c := range checks() {
-		if (c.production && f.Dev) || !selects(c.name) {
+		if !c.appliesTo(f) || !selects(c.name) {
 			continue
 		}
 		found := &findings{check: c.name}
 		c.run(f, found)
+		aboutUndoneWork := c.name == "log-shipping" || c.name == "replication"
 		for _, p := range found.each {
-			if p.Severity == api.SeverityError || c.name == "log-shipping" || c.name == "replication" {
+			if p.Severity == api.SeverityError || aboutUndoneWork {
 				problems = append(problems, f.withSubject(p))
 			}
 		}

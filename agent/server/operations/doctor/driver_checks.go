@@ -37,8 +37,16 @@ func checkRuncVersion(f *Facts, found *findings) {
 		"Install runc 1.2.8, 1.3.3 or later. If your distribution has patched its version, skip this check with '-ignore runc-version'.")
 	vulnerable := func(version string) bool {
 		var minor, patch int
-		_, err := fmt.Sscanf(version, "1.%d.%d", &minor, &patch)
-		return err == nil && (minor < 2 || (minor == 2 && patch < 8) || (minor == 3 && patch < 3))
+		if _, err := fmt.Sscanf(version, "1.%d.%d", &minor, &patch); err != nil {
+			return false
+		}
+		switch minor {
+		case 2:
+			return patch < 8
+		case 3:
+			return patch < 3
+		}
+		return minor < 2
 	}
 	for _, m := range responding(f.Nodes) {
 		version := m.Node.Drivers["exec"].Attributes["runc"]
@@ -106,12 +114,13 @@ func checkCgroups(f *Facts, found *findings) {
 	programs := warning("raw_exec can't enforce resource limits", reason,
 		"Run the agent as root, with /sys/fs/cgroup mounted read-write.")
 	for _, m := range responding(f.Nodes) {
-		switch e := m.Facts.Engine; {
-		case e == nil:
-		case e.NoMemoryLimit:
-			found.add(containers, m.Name, "no memory cgroup")
-		case e.NoCPUShares:
-			found.add(containers, m.Name, "no CPU cgroup")
+		if e := m.Facts.Engine; e != nil {
+			switch {
+			case e.NoMemoryLimit:
+				found.add(containers, m.Name, "no memory cgroup")
+			case e.NoCPUShares:
+				found.add(containers, m.Name, "no CPU cgroup")
+			}
 		}
 		if m.Node.Drivers["raw_exec"].Attributes["cgroup"] == "none" {
 			found.add(programs, m.Name, "cgroups are not writable")

@@ -94,7 +94,10 @@ func plain(text string) string {
 // shellWord returns word if it is safe to paste into a shell, and the fallback otherwise.
 func shellWord(word, fallback string) string {
 	unsafe := func(r rune) bool {
-		return r > unicode.MaxASCII || (!unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("@._-", r))
+		if r > unicode.MaxASCII {
+			return true
+		}
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("@._-", r)
 	}
 	if word == "" || word[0] == '-' || strings.ContainsFunc(word, unsafe) {
 		return fallback

@@ -35,7 +35,13 @@ func checkSharedMachine(f *Facts, found *findings) {
 		count[s.Facts.BootID]++
 	}
 	for _, s := range voters {
-		if n := count[s.Facts.BootID]; s.Facts.BootID != "" && n > 1 && f.Status.Voters-n <= f.Status.Voters/2 {
+		n := count[s.Facts.BootID]
+		sharesMachine := s.Facts.BootID != "" && n > 1
+		if !sharesMachine {
+			continue
+		}
+		losesQuorum := f.Status.Voters-n <= f.Status.Voters/2
+		if losesQuorum {
 			found.add(shared, s.Name, "")
 		}
 	}
@@ -75,9 +81,11 @@ func checkSharedStores(f *Facts, found *findings) {
 			if i < 0 || want.Error != "" {
 				continue
 			}
-			if got := s.Facts.Stores[i]; got.Error != "" {
+			got := s.Facts.Stores[i]
+			disksKnown := got.Disk != "" && want.Disk != ""
+			if got.Error != "" {
 				found.add(unusable, s.Name, "%s: %s", got.To, got.Error)
-			} else if got.Disk != want.Disk && got.Disk != "" && want.Disk != "" {
+			} else if disksKnown && got.Disk != want.Disk {
 				found.add(separate, s.Name, "%s is another directory than on %s", got.To, servers[leader].Name)
 			}
 		}

@@ -17,7 +17,8 @@ const (
 func checkTokens(f *Facts, found *findings) {
 	for _, t := range f.Tokens {
 		lifetime, left := t.Expires.Sub(t.CreatedAt), t.Expires.Sub(f.Now)
-		if t.Kind != api.TokenService || lifetime < tokenNotice || left > min(tokenNotice, lifetime/6) {
+		expiresSoon := lifetime >= tokenNotice && left <= min(tokenNotice, lifetime/6)
+		if t.Kind != api.TokenService || !expiresSoon {
 			continue
 		}
 		role := "ROLE"

@@ -112,10 +112,11 @@ func (w Webhook) permissions() *api.Permissions {
 // concerns reports whether the webhook is told of a problem. A team only hears of machines if its jobs suffer.
 func (w Webhook) concerns(p api.Problem) bool {
 	if len(w.Namespaces) == 0 {
-		return p.ID != wording.WebhookProblemID(w.Name) // By the time that arrives, it is over.
+		return p.ID != wording.WebhookProblemID(w.Name) // Its own failure is over by the time a message arrives.
 	}
 	isMachine := p.Object == api.ProblemNode || p.Object == api.ProblemServer
-	return !isMachine || p.Job != "" || len(p.Sites) > 0 || slices.ContainsFunc(p.Consequences, w.concerns)
+	affectsJobs := p.Job != "" || len(p.Sites) > 0
+	return !isMachine || affectsJobs || slices.ContainsFunc(p.Consequences, w.concerns)
 }
 
 // news is a problem that needs a message, along with its record after that message.
@@ -159,7 +160,9 @@ func (a *announcer) withoutRecovering(list []api.Problem, now time.Time) (rest [
 	causes = map[string]bool{}
 	for _, p := range list {
 		fails := p.Kind == api.KindCrashing || p.Kind == api.KindOutOfMemory || p.Kind == api.KindCannotStart
-		if e, ok := a.causes[p.ID]; ok && (e.kind == p.Kind || !fails) {
+		e, hadCause := a.causes[p.ID]
+		newFailure := fails && e.kind != p.Kind
+		if hadCause && !newFailure {
 			causes[e.cause] = true
 			for _, c := range p.Consequences { // An edge may only now have seen enough failed requests.
 				a.causes[c.ID] = explanation{e.cause, c.Kind, e.at}
@@ -177,15 +180,18 @@ func (a *announcer) withoutRecovering(list []api.Problem, now time.Time) (rest [
 	return rest, causes
 }
 
-// factsOf returns what makes a message about an open problem necessary, if it is new. Consequences only do so for a
-// machine or a volume, and after the aftermath.
+// factsOf returns the facts about an open problem that need a message if they are new. Consequences don't count for a
+// job's problem, and only need a message once the aftermath is over.
 func factsOf(p *api.Problem) (urgent, consequences []string) {
 	const maxConsequences = 100 // limits the size of a record
 	if p.Severity == api.SeverityError {
 		urgent = append(slices.Clone(p.Sites), "kind "+p.Kind)
 	}
+	if p.Object == api.ProblemJob {
+		return urgent, nil
+	}
 	for _, c := range p.Consequences {
-		if p.Object != api.ProblemJob && c.Severity == api.SeverityError && len(consequences) < maxConsequences {
+		if c.Severity == api.SeverityError && len(consequences) < maxConsequences {
 			consequences = append(consequences, c.ID)
 		}
 	}
@@ -217,7 +223,8 @@ func recordAfter(old *model.ProblemRecord, p *api.Problem, now time.Time) (r mod
 	if p.Kind == api.KindNodeDown && now.Sub(old.ToldAt) >= calmTime {
 		told = r.Told // A node can be down for weeks. What has recovered from that is news if it fails again.
 	}
-	isNews = slices.ContainsFunc(urgent, isNew) || (isLate && slices.ContainsFunc(consequences, isNew))
+	hasLateConsequence := isLate && slices.ContainsFunc(consequences, isNew)
+	isNews = slices.ContainsFunc(urgent, isNew) || hasLateConsequence
 	if !isNews {
 		r = *old
 	}
@@ -231,10 +238,12 @@ func recordAfter(old *model.ProblemRecord, p *api.Problem, now time.Time) (r mod
 func (a *announcer) ended(s *fsm.Snapshot, change *fsm.RecordProblems, lasts func(id string) bool,
 	now time.Time) (ended []news) {
 	for _, old := range s.ProblemRecords() {
+		if old.Receiver != a.webhook.Name {
+			continue
+		}
 		r := *old
 		away, wasAway := a.absences[r.ID]
 		switch {
-		case r.Receiver != a.webhook.Name:
 		case r.Ended:
 			if now.Sub(r.ToldAt) >= flapMemory {
 				change.Delete = append(change.Delete, r.ID)

@@ -63,7 +63,8 @@ func (h *heartbeat) run(ctx context.Context) error {
 		checked, unheard, planned := h.checked, h.unheard, h.planned
 		h.mu.Unlock()
 		err := h.leader.Apply(&fsm.RecordSignOfLife{Term: h.leader.Term, Planned: planned})
-		if h.settings != nil && !checked.IsZero() && !start.Before(due) {
+		callDue := !checked.IsZero() && !start.Before(due)
+		if h.settings != nil && callDue {
 			if err == nil {
 				err = h.call(ctx, checked, unheard)
 			}
@@ -104,7 +105,8 @@ func hasUnheardError(s *fsm.Snapshot, open []api.Problem, now time.Time) bool {
 		waiting := backlog(s, w.Name)
 		isLate := func(n *model.Notification) bool {
 			// Behind a full backlog, errors aren't even queued.
-			return (n.Message.Urgent || len(waiting) >= maxBacklog) && now.Sub(time.Unix(0, n.At)) >= maxUnheard
+			mayDelayError := n.Message.Urgent || len(waiting) >= maxBacklog
+			return mayDelayError && now.Sub(time.Unix(0, n.At)) >= maxUnheard
 		}
 		if slices.ContainsFunc(waiting, isLate) {
 			stuck = append(stuck, Webhook(w))

@@ -121,11 +121,13 @@ func (r *receiver) record(err error) {
 	defer r.mu.Unlock()
 	previous := r.failure
 	r.failure = err
-	switch {
-	case fmt.Sprint(err) == fmt.Sprint(previous) && !errors.Is(err, errDiscarded):
-	case err != nil:
+	repeated := fmt.Sprint(err) == fmt.Sprint(previous)
+	if repeated && !errors.Is(err, errDiscarded) {
+		return
+	}
+	if err != nil {
 		r.logger.Warn("delivery failed", "error", err)
-	default:
+	} else {
 		r.logger.Info("delivery succeeded after previous failures")
 	}
 }

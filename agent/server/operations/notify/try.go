@@ -14,7 +14,9 @@ func (s *Service) TrySettings(ctx context.Context, old, next *api.Settings) erro
 	if snapshot.Held() {
 		return nil
 	}
-	if h := next.Heartbeat; h != nil && (old.Heartbeat == nil || *old.Heartbeat != *h) {
+	h := next.Heartbeat
+	newHeartbeat := h != nil && (old.Heartbeat == nil || *old.Heartbeat != *h)
+	if newHeartbeat {
 		if err := heartbeatEndpoint(h).get(ctx, s.dial); err != nil {
 			return fmt.Errorf("heartbeat: a test call failed: %w", err)
 		}

@@ -81,7 +81,9 @@ func problemMessage(text string, records []model.ProblemRecord) (out model.Probl
 		m.State = stateResolved
 	}
 	for _, r := range records {
-		out.Urgent = out.Urgent || (!r.Ended && r.Severity == api.SeverityError)
+		if !r.Ended && r.Severity == api.SeverityError {
+			out.Urgent = true
+		}
 		m.Problems = append(m.Problems,
 			problem{r.ID, r.Kind, r.Object, r.Name, r.Namespace, r.Severity, r.Since.UTC(), r.Summary})
 	}

@@ -37,7 +37,9 @@ type timedResult[T any] struct {
 // reusable reports whether r may be used as the result for the state at index.
 func (r *timedResult[T]) reusable(index uint64, mayLag bool) bool {
 	age := time.Since(r.at)
-	return (r.index == index && age < resultLifetime) || (mayLag && age < restRatio*r.took)
+	fresh := r.index == index && age < resultLifetime
+	resting := mayLag && age < restRatio*r.took
+	return fresh || resting
 }
 
 func newThrottled[T any]() *throttled[T] {
@@ -70,7 +72,8 @@ func (t *throttled[T]) get(ctx context.Context, index uint64, mayLag bool, compu
 func (t *throttled[T]) getWithoutDelay(ctx context.Context, index uint64, mayLag bool,
 	compute func(context.Context) T) (T, error) {
 	r := t.latest.Load()
-	if r == nil || !mayLag || r.took < slowComputation {
+	slow := r != nil && r.took >= slowComputation
+	if !mayLag || !slow {
 		// Other callers share the result, so finish computing it even if this request is canceled.
 		return t.get(ctx, index, mayLag, func() T { return compute(context.WithoutCancel(ctx)) })
 	}

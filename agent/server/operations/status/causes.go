@@ -108,7 +108,10 @@ func newCauses(s *fsm.Snapshot, all []api.Problem) *causes {
 
 // latest returns the problem that began last. Either may be nil.
 func latest(a, b *api.Problem) *api.Problem {
-	if a == nil || (b != nil && b.Since.After(a.Since)) {
+	if a == nil {
+		return b
+	}
+	if b != nil && b.Since.After(a.Since) {
 		return b
 	}
 	return a
@@ -123,7 +126,8 @@ func (c *causes) rootOf(p *api.Problem) *api.Problem {
 	}
 	root := c.rootOf(cause)
 	// A volume blocks its instance for certain, even if something else did before.
-	if root.Object != api.ProblemVolume && !p.Since.IsZero() && root.Since.Sub(p.Since) > detectionLag {
+	predatesRoot := !p.Since.IsZero() && root.Since.Sub(p.Since) > detectionLag
+	if predatesRoot && root.Object != api.ProblemVolume {
 		return p
 	}
 	return root
@@ -170,7 +174,10 @@ func (c *causes) drainOf(p *api.Problem) *api.Problem {
 		return nil
 	}
 	for row := range c.JobRows(p.Name) {
-		if drain := c.drains[row.Node]; drain != nil && row.Task == p.Task && row.Live() {
+		if row.Task != p.Task || !row.Live() {
+			continue
+		}
+		if drain := c.drains[row.Node]; drain != nil {
 			return drain
 		}
 	}
@@ -185,8 +192,10 @@ func (c *causes) isStillUp(machine *api.Problem) bool {
 // failureOf returns the error of a task, or nil. An empty name selects any task of the job.
 func (c *causes) failureOf(job, task string) *api.Problem {
 	for _, t := range cmp.Or(c.Job(job), &api.Job{}).Tasks {
-		p := c.tasks[[2]string{job, t.Name}]
-		if (task == "" || task == t.Name) && p != nil && p.Severity == api.SeverityError {
+		if task != "" && task != t.Name {
+			continue
+		}
+		if p := c.tasks[[2]string{job, t.Name}]; p != nil && p.Severity == api.SeverityError {
 			return p
 		}
 	}
@@ -249,7 +258,8 @@ func (c *causes) scan(j *api.Job) map[string]*taskState {
 	rows := slices.Collect(c.JobRows(j.Name))
 	for i, row := range rows {
 		t := j.Task(row.Task)
-		if t == nil || (!j.Type.EveryNode() && int(row.Slot) >= t.Count) {
+		surplus := t == nil || (!j.Type.EveryNode() && int(row.Slot) >= t.Count)
+		if surplus {
 			continue
 		}
 		state, machine := states[t.Name], c.machineOf(&row)
@@ -294,7 +304,9 @@ func (c *causes) machineOf(row *model.AllocationRow) *api.Problem {
 		return machine
 	}
 	// A replacement that is still starting is missing for the same reason as the instance before it.
-	if before, ok := c.Row(row.Replaces); ok && before.Phase == api.PhaseLost && row.Health != api.HealthUnhealthy {
+	before, ok := c.Row(row.Replaces)
+	replacesLost := ok && before.Phase == api.PhaseLost
+	if replacesLost && row.Health != api.HealthUnhealthy {
 		return c.machines[before.Node]
 	}
 	return nil
@@ -319,7 +331,8 @@ func (c *causes) addSites(reader *api.Permissions, all []api.Problem) {
 	lists := map[*api.Problem]*siteLists{}
 	for j := range c.RoutedJobs() {
 		summary := c.Summary(j.Name)
-		if !reader.Sees(j.Name) || (!troubled[j.Name] && summary.Healthy >= summary.Desired) {
+		healthy := !troubled[j.Name] && summary.Healthy >= summary.Desired
+		if !reader.Sees(j.Name) || healthy {
 			continue
 		}
 		for _, claim := range j.RouteClaims() {

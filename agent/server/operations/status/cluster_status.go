@@ -102,8 +102,10 @@ func (s *Service) addServers(ctx context.Context, out *api.ClusterStatus) {
 // keepLowDisks remembers the disks of the servers that no longer answer, perhaps because of those disks.
 func keepLowDisks(servers, before []api.ServerStatus) {
 	for i, s := range servers {
-		at := slices.IndexFunc(before, func(b api.ServerStatus) bool { return b.ID == s.ID })
-		if at >= 0 && !s.Healthy && s.LowDisk.Level == "" {
+		if s.Healthy || s.LowDisk.Level != "" {
+			continue
+		}
+		if at := slices.IndexFunc(before, func(b api.ServerStatus) bool { return b.ID == s.ID }); at >= 0 {
 			servers[i].LowDisk = before[at].LowDisk
 		}
 	}
@@ -127,15 +129,9 @@ func (s *Service) serverStatuses(ctx context.Context, leader string) []api.Serve
 				getHealth = rest.NewTransportClient(s.peers.Transport(id)).Health
 			}
 			h, err := getHealth(ctx)
-			switch {
-			case errors.Is(err, context.DeadlineExceeded):
-				status.Trouble = "no response within " + statusTimeout.String()
-			case api.CodeOf(err) == api.CodeNoLeader: // The server is reachable but unhealthy.
-			case api.CodeOf(err) == api.CodeUnavailable:
-				status.Trouble = "cannot connect to " + status.Address // The original error has CLI-specific hints.
-			case err != nil:
-				status.Trouble = err.Error()
-			default:
+			if err != nil {
+				status.Trouble = serverTrouble(err, status.Address)
+			} else {
 				status.Healthy = h.Leader != ""
 				status.Index = h.Index
 				status.Version = h.Version
@@ -151,6 +147,19 @@ func (s *Service) serverStatuses(ctx context.Context, leader string) []api.Serve
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
 	})
 	return out
+}
+
+// serverTrouble describes why a server's health check failed. It returns "" if the server only lacks a leader.
+func serverTrouble(err error, address string) string {
+	switch {
+	case errors.Is(err, context.DeadlineExceeded):
+		return "no response within " + statusTimeout.String()
+	case api.CodeOf(err) == api.CodeNoLeader: // The server is reachable but unhealthy.
+		return ""
+	case api.CodeOf(err) == api.CodeUnavailable:
+		return "cannot connect to " + address // The original error has CLI-specific hints.
+	}
+	return err.Error()
 }
 
 // clusterStatus summarizes the cluster's nodes, capacity and jobs without looking at individual instances.
@@ -179,7 +188,9 @@ func clusterStatus(p *api.Permissions, s *fsm.Snapshot, connected func(node stri
 			continue
 		}
 		summary := s.Summary(j.Name)
-		if parent := s.Job(j.Parent); summary.Finished() && parent != nil && parent.Periodic != nil {
+		parent := s.Job(j.Parent)
+		periodicRun := parent != nil && parent.Periodic != nil
+		if periodicRun && summary.Finished() {
 			continue // It is history. The parent's status says whether the latest run has failed.
 		}
 		countJob(&out.Jobs, &summary)

@@ -62,7 +62,10 @@ func (s *Service) Diagnose(ctx context.Context, r api.DoctorRequest) (*api.Docto
 	if l := s.replica.Leadership(); l != nil {
 		// The facts only have the tokens that the caller may see.
 		s.tracker.Get(l).checks.record(snapshot, facts, func(check string) bool {
-			return selects(check) && (check != doctor.TokenCheck || seesTokens(ctx))
+			if !selects(check) {
+				return false
+			}
+			return check != doctor.TokenCheck || seesTokens(ctx)
 		})
 	}
 	status.Problems = problems
@@ -217,7 +220,10 @@ func assignImageChecks(snapshot *fsm.Snapshot, reachable func(node string) bool)
 	for j := range snapshot.Jobs() {
 		for row := range snapshot.JobRows(j.Name) {
 			t := j.Task(row.Task)
-			if t == nil || row.Phase != api.PhaseRunning || row.Desired != api.DesiredRun || row.Version != j.Version {
+			if t == nil || row.Version != j.Version {
+				continue
+			}
+			if row.Phase != api.PhaseRunning || row.Desired != api.DesiredRun {
 				continue
 			}
 			for _, image := range fixedImages(t) {
@@ -242,8 +248,11 @@ func assignImageChecks(snapshot *fsm.Snapshot, reachable func(node string) bool)
 }
 
 func (c imageChecks) addUnpinned(node string, use model.JobImage) {
+	if strings.Contains(use.Image, "@") {
+		return
+	}
 	list := c.unpinned[node]
-	if !strings.Contains(use.Image, "@") && len(list) < api.MaxImageChecks && !slices.Contains(list, use) {
+	if len(list) < api.MaxImageChecks && !slices.Contains(list, use) {
 		c.unpinned[node] = append(list, use)
 	}
 }

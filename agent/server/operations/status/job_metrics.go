@@ -72,15 +72,20 @@ func taskMetrics(s *fsm.Snapshot, j *api.Job) []TaskMetrics {
 	for i, t := range j.Tasks {
 		out[i].Name = t.Name
 	}
-	switch sum := s.Summary(j.Name); {
-	case j.Launches() || sum.Status == api.JobComplete || sum.Status == api.JobFailed:
+	sum := s.Summary(j.Name)
+	finished := sum.Status == api.JobComplete || sum.Status == api.JobFailed
+	if j.Launches() || finished {
+		return out
+	}
+	fullyHealthy := sum.Status == api.JobRunning && sum.Healthy == sum.Desired
+	switch {
 	case len(out) == 1:
 		out[0].Wanted = sum.Desired
 		if j.MayComplete(j.Tasks[0]) {
 			out[0].Wanted -= sum.Counts.Complete
 		}
 		out[0].Healthy = sum.Healthy
-	case sum.Healthy == sum.Desired && sum.Status == api.JobRunning && !j.Type.EveryNode():
+	case fullyHealthy && !j.Type.EveryNode():
 		for i, t := range j.Tasks {
 			out[i].Wanted = t.Count
 			out[i].Healthy = t.Count
@@ -112,7 +117,8 @@ func countSlots(s *fsm.Snapshot, j *api.Job, out []TaskMetrics) {
 			continue
 		}
 		at := slot{row.Task, row.Slot}
-		if j.Type.EveryNode() && row.Phase != api.PhaseLost && at != occupied {
+		occupiesNewSlot := row.Phase != api.PhaseLost && at != occupied
+		if j.Type.EveryNode() && occupiesNewSlot {
 			occupied = at
 			out[i].Wanted++
 		}

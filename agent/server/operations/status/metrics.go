@@ -105,7 +105,9 @@ func (s *Service) ClusterMetrics(ctx context.Context) (*ClusterMetrics, error) {
 		return nil, err
 	}
 	m.Jobs, m.SummedJobs = limitJobs(api.PermissionsFrom(ctx), jobs)
-	if r := s.cache.nodeLoss.latest.Load(); mayLag && r != nil && time.Since(r.at) < nodeLossMetricAge {
+	r := s.cache.nodeLoss.latest.Load()
+	recent := r != nil && time.Since(r.at) < nodeLossMetricAge
+	if mayLag && recent {
 		m.NodeLossTolerated = r.value.Tolerated
 		return m, nil
 	}

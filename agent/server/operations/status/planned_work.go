@@ -36,15 +36,21 @@ func isPlanned(s *fsm.Snapshot, p *api.Problem, now time.Time) bool {
 	case api.KindNotPlaced, api.KindWaiting, api.KindBackupBehind:
 		return age < api.RebootTime && movesVolume(s, p.Job)
 	case api.KindRouteFailing:
-		return (age < api.RebootTime && movesVolume(s, p.Job)) ||
-			(age < startupTime && isBetweenVersions(s, p.Job, p.Since))
+		if age < api.RebootTime && movesVolume(s, p.Job) {
+			return true
+		}
+		return age < startupTime && isBetweenVersions(s, p.Job, p.Since)
 	}
 	return false
 }
 
 func movesVolume(s *fsm.Snapshot, job string) bool {
 	for b := range s.VolumeBindings(job, "") {
-		if n := s.Node(b.NodeID); n != nil && n.Status != api.NodeDown && slices.Contains(n.MovingVolumes, b.Volume) {
+		n := s.Node(b.NodeID)
+		if n == nil || n.Status == api.NodeDown {
+			continue
+		}
+		if slices.Contains(n.MovingVolumes, b.Volume) {
 			return true
 		}
 	}
@@ -59,8 +65,11 @@ func isBetweenVersions(s *fsm.Snapshot, job string, since time.Time) bool {
 		return false
 	}
 	justEnded := d.Status == api.DeploymentSuccessful && d.ModifiedAt.After(since)
+	if !d.Status.Active() && !justEnded {
+		return false
+	}
 	hasOtherCause := func(f api.RouteFailure) bool { return f.Cause != api.OutcomeNoInstance }
-	return (d.Status.Active() || justEnded) && !slices.ContainsFunc(s.RouteFailures(job), hasOtherCause)
+	return !slices.ContainsFunc(s.RouteFailures(job), hasOtherCause)
 }
 
 func isPlannedAbsence(n *api.Node, age time.Duration, now time.Time) bool {
@@ -96,7 +105,10 @@ func hasJustRebooted(n *api.Node, now time.Time) bool { return now.Sub(n.Reboote
 func (s *Service) expectsOutage(snapshot *fsm.Snapshot, c *api.ClusterStatus, now time.Time) bool {
 	rebooting := 0
 	for _, server := range c.Servers {
-		if n := snapshot.Node(s.nodeOf(snapshot, &server)); server.Voter && n != nil && expectsReboot(n, now) {
+		if !server.Voter {
+			continue
+		}
+		if n := snapshot.Node(s.nodeOf(snapshot, &server)); n != nil && expectsReboot(n, now) {
 			rebooting++
 		}
 	}

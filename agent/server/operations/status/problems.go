@@ -123,7 +123,8 @@ func (s *Service) serverProblems(snapshot *fsm.Snapshot, c *api.ClusterStatus) (
 		nodeID := s.nodeOf(snapshot, &server)
 		n, disk := snapshot.Node(nodeID), server.LowDisk
 		isSame := func(d api.LowDisk) bool { return d.Mount == disk.Mount }
-		if disk.Level != "" && (n == nil || !slices.ContainsFunc(n.LowDisks, isSame)) {
+		nodeReportsDisk := n != nil && slices.ContainsFunc(n.LowDisks, isSame)
+		if disk.Level != "" && !nodeReportsDisk {
 			machine := cmp.Or(nodeID, server.ID) // Its node may report the same disk a moment later.
 			found = append(found, wording.LowDiskProblem(api.ProblemServer, machine, server.Name, disk))
 		}
@@ -145,7 +146,10 @@ func (s *Service) nodeOf(snapshot *fsm.Snapshot, server *api.ServerStatus) strin
 	// Gossip doesn't know a server that has been down since before this one started.
 	host, _, _ := net.SplitHostPort(server.Address)
 	for n := range snapshot.Nodes() {
-		if n.Name == server.Name && (n.Address == host || n.ExternalAddress() == host) {
+		if n.Name != server.Name {
+			continue
+		}
+		if n.Address == host || n.ExternalAddress() == host {
 			return n.ID
 		}
 	}
@@ -276,7 +280,8 @@ func (s *Service) routeProblems(snapshot *fsm.Snapshot) (found []api.Problem) {
 				}
 				c := s.ingress.CertificateStatus(snapshot, fsm.TLSHostOf(j.Name, &r), edges)
 				p, ok := wording.CertificateProblem(r.Pattern(), c, s.replica.Time())
-				if ok && (served || !c.NotAfter.IsZero()) { // A first certificate needs an edge.
+				awaitsEdge := !served && c.NotAfter.IsZero() // A first certificate needs an edge.
+				if ok && !awaitsEdge {
 					add(p)
 				}
 			}

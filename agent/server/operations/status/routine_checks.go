@@ -128,7 +128,9 @@ func (c *routineChecks) round(ctx context.Context, snapshot *fsm.Snapshot, selec
 	}
 	suspects := map[string]bool{} // The records also have the findings of earlier leaders.
 	for _, r := range snapshot.ProblemRecords() {
-		suspects[r.Name] = suspects[r.Name] || (r.Receiver == "" && doctor.CheckNames([]string{r.Kind}) == nil)
+		if r.Receiver == "" && doctor.CheckNames([]string{r.Kind}) == nil {
+			suspects[r.Name] = true
+		}
 	}
 	facts, position := s.knownFacts(ctx, snapshot, c.servers()), 0
 	for n := range snapshot.Nodes() {
@@ -148,8 +150,8 @@ func (c *routineChecks) round(ctx context.Context, snapshot *fsm.Snapshot, selec
 	}
 }
 
-// record replaces the findings of the selected checks. A machine that has not answered keeps its own, because silence
-// is no repair.
+// record replaces the findings of the selected checks. A machine that has not answered keeps its findings, because
+// nothing shows that they were fixed.
 func (c *routineChecks) record(snapshot *fsm.Snapshot, facts *doctor.Facts, selects func(check string) bool) {
 	silent := map[string]bool{}
 	for n := range snapshot.Nodes() {
@@ -170,7 +172,8 @@ func (c *routineChecks) record(snapshot *fsm.Snapshot, facts *doctor.Facts, sele
 	defer c.mu.Unlock()
 	for _, p := range c.found {
 		isMachine := p.Object == api.ProblemNode || p.Object == api.ProblemServer
-		unchecked := !selects(p.Kind) || (isMachine && silent[p.Name]) || isInconclusive(&p, facts)
+		noAnswer := isMachine && silent[p.Name]
+		unchecked := !selects(p.Kind) || noAnswer || isInconclusive(&p, facts)
 		if unchecked && !renewed[p.ID] {
 			found = append(found, p)
 		}

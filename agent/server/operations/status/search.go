@@ -49,7 +49,8 @@ func searchJobs(p *api.Permissions, s *fsm.Snapshot, text string) []api.SearchRe
 func searchNodes(s *fsm.Snapshot, text string) []api.SearchResult {
 	best := bestMatches{text: text}
 	for n := range s.Nodes() {
-		if contains(n.Name, text) || (isIDPrefix(text) && strings.HasPrefix(n.ID, text)) {
+		matchesID := isIDPrefix(text) && strings.HasPrefix(n.ID, text)
+		if contains(n.Name, text) || matchesID {
 			best.add(api.SearchResult{Kind: api.SearchNode, Name: n.Name, ID: n.ID, Status: string(n.Status)})
 		}
 	}

@@ -162,13 +162,16 @@ func (t *tracker) update(snapshot *fsm.Snapshot, found []api.Problem, now time.T
 		t.open[p.ID] = &openProblem{ProblemRecord: model.RecordOf(&p)}
 		stored := snapshot.ProblemRecord("", p.ID)
 		isStored := stored != nil && !isNewOutage(snapshot, &p, stored.Since)
-		if now.Sub(p.Since) >= storeAfter && !isStored && len(change.Put) < maxStored {
+		needsRecord := !isStored && now.Sub(p.Since) >= storeAfter
+		if needsRecord && len(change.Put) < maxStored {
 			change.Put = append(change.Put, model.RecordOf(&p))
 		}
 	}
 	for id, p := range t.open {
+		if present[id] {
+			continue
+		}
 		switch {
-		case present[id]:
 		case p.isOutOfSight(snapshot):
 			p.ends = now.Add(takeoverTime)
 		case p.ends.IsZero():
@@ -178,7 +181,8 @@ func (t *tracker) update(snapshot *fsm.Snapshot, found []api.Problem, now time.T
 		}
 	}
 	for _, r := range snapshot.ProblemRecords() {
-		if r.Receiver == "" && t.open[r.ID] == nil && len(change.Delete) < maxStored {
+		obsolete := r.Receiver == "" && t.open[r.ID] == nil
+		if obsolete && len(change.Delete) < maxStored {
 			change.Delete = append(change.Delete, r.ID)
 		}
 	}

@@ -37,12 +37,13 @@ func tunnelProblems(live []*api.Node) (problems []api.Problem) {
 	}
 	for _, n := range live {
 		from := callers[n.Network.Address]
+		otherMachineHasTunnel := len(machines) > 1 || (len(machines) == 1 && !machines[n.Address])
 		switch {
 		case n.Attributes[api.AttributeTunnelTrouble] != "":
 			problems = append(problems, wording.TunnelDownProblem(n))
 		case len(from) > 0:
 			problems = append(problems, wording.BlockedTunnelProblem(n, from))
-		case n.Tunnel == api.NodeTunnel{} && (len(machines) > 1 || (len(machines) == 1 && !machines[n.Address])):
+		case n.Tunnel == api.NodeTunnel{} && otherMachineHasTunnel:
 			problems = append(problems, wording.NoTunnelProblem(n))
 		}
 	}
