@@ -14,8 +14,8 @@ import (
 const (
 	// reconnectTime is how long the nodes take to find a new leader. Until then, they are blamed for nothing.
 	reconnectTime = 10 * time.Second
-	// sitePatience limits the patience with any problem that keeps a site down.
-	sitePatience = 5 * time.Minute
+	// maxSiteDelay limits the announceDelay of any problem that keeps a site down.
+	maxSiteDelay = 5 * time.Minute
 	// aftermath is how long after a message further consequences are expected, and no news.
 	aftermath = 5 * time.Minute
 	// recoveryTime is how long a consequence may outlast its cause before it is announced as a problem of its own.
@@ -35,9 +35,9 @@ const (
 	maxBacklog = 20
 )
 
-// patience returns how long a problem must last before it is announced. A kind only needs an entry here if it comes
-// and goes in a healthy cluster, or if it is a warning that can't wait.
-func patience(p *api.Problem) time.Duration {
+// announceDelay returns how long a problem must last before it is announced. A kind only needs an entry here if it
+// comes and goes in a healthy cluster, or if it is a warning that can't wait.
+func announceDelay(p *api.Problem) time.Duration {
 	if p.Severity == api.SeverityError {
 		switch p.Kind {
 		case api.KindNotPlaced, api.KindUnhealthy, api.KindCertificate, api.KindTunnel, api.KindNoEdge,
@@ -68,12 +68,12 @@ func patience(p *api.Problem) time.Duration {
 
 // isDue reports whether a problem or one of its consequences has lasted long enough to be announced.
 func isDue(p *api.Problem, now time.Time) bool {
-	hasLasted := func(p api.Problem) bool { return !p.Planned && now.Sub(p.Since) >= patience(&p) }
+	hasLasted := func(p api.Problem) bool { return !p.Planned && now.Sub(p.Since) >= announceDelay(&p) }
 	age := now.Sub(p.Since)
 	switch {
 	case p.Planned, p.Kind == api.KindNodeDisconnected && age < reconnectTime:
 		return false
-	case len(p.Sites) > 0 && age >= sitePatience:
+	case len(p.Sites) > 0 && age >= maxSiteDelay:
 		return true
 	}
 	return hasLasted(*p) || slices.ContainsFunc(p.Consequences, hasLasted)

@@ -56,8 +56,8 @@ func limitsOf(n *model.Notification) []rateLimit {
 	return []rateLimit{{string(n.Event), job, 5}, {string(n.Event), namespace, 20}}
 }
 
-// counted returns the step that sends a message, and counts it toward the limits.
-func counted(m *message, c fsm.NotifyCursor, limits []rateLimit) step {
+// countedStep returns the step that sends a message, and counts it toward the limits.
+func countedStep(m *message, c fsm.NotifyCursor, limits []rateLimit) step {
 	sent := map[string]int{}
 	maps.Copy(sent, c.Sent)
 	for _, l := range limits {
@@ -99,7 +99,7 @@ func (w Webhook) next(c fsm.NotifyCursor, s *fsm.Snapshot, now time.Time) step {
 		}
 		limits := limitsOf(n)
 		if !slices.ContainsFunc(limits, func(l rateLimit) bool { return c.Sent[l.key()] >= l.messages }) {
-			return counted(eventMessage(s, n), c, limits)
+			return countedStep(eventMessage(s, n), c, limits)
 		}
 		suppressed[n.Event] += int(n.Entry.Count)
 		c.Suppressed = suppressed

@@ -62,7 +62,7 @@ func (s *Service) selectSources(p *api.Permissions, name, instance string) (sele
 		if !p.Sees(v.job.Name) {
 			continue
 		}
-		if matches(name, v.job.Namespace(), v.Volume) && matchesInstance(instance, v.instance()) {
+		if matchesVolume(name, v.job.Namespace(), v.Volume) && matchesInstance(instance, v.instance()) {
 			selected = append(selected, v)
 		}
 	}

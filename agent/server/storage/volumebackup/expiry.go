@@ -70,7 +70,7 @@ func (s *Service) ExpireVolumeBackups(ctx context.Context, name string, r api.Vo
 	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
-	own := where(f.backups, (*manifest).own)
+	own := where(f.backups, (*manifest).fromThisCluster)
 	if len(own) == 0 {
 		return nil, api.Errorf(api.CodeConflict, "backup %.8s was made by other servers, which may still be running: if they are gone, delete %s in %s", f.backups[0].ID, f.backups[0].repository.folder(), f.backups[0].To)
 	}

@@ -18,10 +18,10 @@ import (
 // the data that it has replaced.
 const shadowPeriod = 30 * 24 * time.Hour
 
-// matches reports whether a name that the user gave may mean the volume.
-func matches(name, namespace, volume string) bool {
+// matchesVolume reports whether a name that the user gave may mean the volume.
+func matchesVolume(name, namespace, volume string) bool {
 	if in, short, qualified := strings.Cut(name, ":"); qualified {
-		return in == namespace && matches(short, namespace, volume)
+		return in == namespace && matchesVolume(short, namespace, volume)
 	}
 	abbreviates := api.CheckName(name) == nil && strings.HasPrefix(volume, name+"_")
 	return name == "" || name == volume || abbreviates
@@ -88,7 +88,7 @@ func (s *Service) find(ctx context.Context, stores []store, name, instance strin
 		for i, store := range stores {
 			all.Go(func() {
 				listings[i], errs[i] = store.list(ctx, "", func(namespace, volume string) bool {
-					return matches(name, namespace, volume) && p.Allows(api.CapRead, namespace)
+					return matchesVolume(name, namespace, volume) && p.Allows(api.CapRead, namespace)
 				})
 			})
 		}
@@ -203,7 +203,7 @@ func (f found) latest(backups []*manifest) ([]*manifest, error) {
 // one from that cluster's past. It isn't if it comes from a copy that ran beside that past.
 func (m *manifest) mayContinue(last *manifest) bool {
 	cluster := m.repository.ancestry
-	if last.own() || cluster.ForkedAt(m.Ancestry).IsZero() {
+	if last.fromThisCluster() || cluster.ForkedAt(m.Ancestry).IsZero() {
 		return false
 	}
 	forked := m.Ancestry.ForkedAt(cluster)

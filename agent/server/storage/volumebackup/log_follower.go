@@ -218,13 +218,13 @@ func (f *follower) copy(ctx context.Context, r *round) error {
 	ctx, cancel := stall.WithTimeout(ctx, logPatience+from.policy.MaxPause, failure("the database does not respond"))
 	defer cancel()
 	if err := f.connect(ctx, to, from); err != nil {
-		return f.lost(err)
+		return f.disconnectOnError(err)
 	}
 	d := f.database
 	r.base = logBase{Layout: d.Layout, System: d.System, Complete: f.service.replica.Time().Truncate(time.Millisecond)}
 	r.base.End, err = d.Flushed(ctx)
 	if err != nil {
-		return f.lost(err)
+		return f.disconnectOnError(err)
 	}
 	pool := f.service.logPool(to.to)
 	if err := pool.Wait(ctx, from.job.RootNamespace(), share.Soft(maxLogCopies)); err != nil {
@@ -239,7 +239,7 @@ func (f *follower) store(ctx context.Context, to store, prefix string, r *round)
 	b := &r.base
 	read := func(ctx context.Context, from, to pgwal.LSN) ([]byte, error) {
 		data, err := f.database.Read(ctx, from, to)
-		return data, f.lost(err)
+		return data, f.disconnectOnError(err)
 	}
 	b.Archive = f.archive()
 	if f.writer != nil && strings.HasPrefix(b.Archive, prefix) {
@@ -374,8 +374,8 @@ func locator(state *fsm.Snapshot, from *source) func(string) string {
 	}
 }
 
-// lost closes the connection after an error of the database.
-func (f *follower) lost(err error) error {
+// disconnectOnError closes the connection after an error of the database.
+func (f *follower) disconnectOnError(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -523,7 +523,7 @@ func (f *follower) health(row fsm.VolumeStore, now time.Time) fsm.VolumeLog {
 func (f *follower) problem(row fsm.VolumeStore, now time.Time) string {
 	err, behind := f.last.err, now.Sub(f.stored) > api.MaxLogLag
 	stalled := now.Sub(api.Latest(f.stored, f.began)) > logPatience
-	gap := "the log has a gap from " + moment(f.log.Gap) + " until the next backup" + f.gap
+	gap := "the log has a gap from " + formatMoment(f.log.Gap) + " until the next backup" + f.gap
 	row.Log.System = f.log.System
 	hasBase := f.log.Archive != "" && row.Bases.Archive == f.log.Archive
 	switch {

@@ -18,8 +18,8 @@ import (
 	"cube/internal/protocol/rpc"
 )
 
-// moment formats a time so that -at takes it.
-func moment(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.999Z") }
+// formatMoment formats a time so that -at takes it.
+func formatMoment(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.999Z") }
 
 // findData is like findFor for a caller who wants the data. The result's replay and Time say how much log goes with it.
 func (s *Service) findData(ctx context.Context, stores []store, name string,
@@ -28,10 +28,10 @@ func (s *Service) findData(ctx context.Context, stores []store, name string,
 	if err != nil {
 		return nil, err
 	}
-	return f.data(ctx, of)
+	return f.selectBackup(ctx, of)
 }
 
-func (f found) data(ctx context.Context, of api.VolumeBackupSelector) (m *manifest, _ error) {
+func (f found) selectBackup(ctx context.Context, of api.VolumeBackupSelector) (m *manifest, _ error) {
 	p, id := api.PermissionsFrom(ctx), cmp.Or(of.Backup, "latest")
 	if id == "latest" && !of.At.IsZero() {
 		id = ""
@@ -51,11 +51,11 @@ func (f found) data(ctx context.Context, of api.VolumeBackupSelector) (m *manife
 	case id == "latest":
 		m, err = f.withAllLog(ctx, selected[0])
 	case id == "":
-		m, err = f.at(ctx, where(selected, func(m *manifest) bool {
+		m, err = f.backupAtTime(ctx, where(selected, func(m *manifest) bool {
 			return !m.Foreign && m.repository.ancestry.Includes(m.Ancestry, of.At)
 		}), of.At)
 	case !of.At.IsZero():
-		m, err = f.at(ctx, selected, of.At)
+		m, err = f.backupAtTime(ctx, selected, of.At)
 	default:
 		m = selected[0]
 	}
@@ -107,9 +107,9 @@ func (m *manifest) sameHistory(o *manifest) bool {
 		m.Lineage == o.Lineage && m.Restore == o.Restore && m.Ancestry.Equal(o.Ancestry)
 }
 
-// furthest returns the backup whose measured log reaches furthest. That can be an older one: the newest may be from a
-// stop after which the database has run again, or be in a store whose log is behind.
-func (f found) furthest(newest *manifest) *manifest {
+// furthestBase returns the backup whose measured log reaches furthest. That can be an older one: the newest may be
+// from a stop after which the database has run again, or be in a store whose log is behind.
+func (f found) furthestBase(newest *manifest) *manifest {
 	best := newest
 	for _, m := range f.basesFor(newest) {
 		if m.LogUntil.After(api.Latest(best.Time, best.LogUntil)) {
@@ -121,7 +121,7 @@ func (f found) furthest(newest *manifest) *manifest {
 
 // offer names a backup in advice. An ID alone would leave out the log.
 func (f found) offer(newest *manifest) string {
-	m := f.furthest(newest)
+	m := f.furthestBase(newest)
 	until := m.LogUntil
 	if cluster := m.repository.ancestry; !m.Foreign && !cluster.Includes(m.Ancestry, until) {
 		until = cluster.ForkedAt(m.Ancestry)
@@ -129,7 +129,7 @@ func (f found) offer(newest *manifest) string {
 	if m.LogUntil.IsZero() || until.Before(m.LogSince) {
 		return newest.String()
 	}
-	return fmt.Sprintf("%s with -at %s", m, moment(until))
+	return fmt.Sprintf("%s with -at %s", m, formatMoment(until))
 }
 
 // withAllLog returns the data that reaches furthest.
@@ -137,7 +137,7 @@ func (f found) withAllLog(ctx context.Context, newest *manifest) (*manifest, err
 	if err := measureLogs(ctx, f.basesFor(newest)); err != nil {
 		return nil, err
 	}
-	best := f.furthest(newest)
+	best := f.furthestBase(newest)
 	cluster := best.repository.ancestry
 	switch {
 	case best.Log == nil:
@@ -148,13 +148,13 @@ func (f found) withAllLog(ctx context.Context, newest *manifest) (*manifest, err
 		return best.replayed(api.ReplayToTime, api.Latest(best.LogSince, cluster.ForkedAt(best.Ancestry))), nil
 	case !cluster.Includes(best.Ancestry, best.LogUntil):
 		return nil, public{api.Errorf(api.CodeAmbiguous, "other servers have continued the log of volume %s since this cluster was restored: use -at %s for this cluster's past, or -at %s with backup %.8s for their data",
-			f.name, moment(cluster.ForkedAt(best.Ancestry)), moment(best.LogUntil), best.ID)}
+			f.name, formatMoment(cluster.ForkedAt(best.Ancestry)), formatMoment(best.LogUntil), best.ID)}
 	}
 	return best.replayed(api.ReplayAll, api.Latest(best.Time, best.LogUntil)), nil
 }
 
-// at returns the newest of the backups whose log has a moment.
-func (f found) at(ctx context.Context, backups []*manifest, at time.Time) (*manifest, error) {
+// backupAtTime returns the newest of the backups whose log covers the given time.
+func (f found) backupAtTime(ctx context.Context, backups []*manifest, at time.Time) (*manifest, error) {
 	if err := measureLogs(ctx, backups); err != nil {
 		return nil, err
 	}
@@ -186,15 +186,15 @@ func outOfRange(at time.Time, before, after *manifest) error {
 	advice := `no backup has a log for it. That takes continuous = "postgres" in the backup block`
 	switch {
 	case before != nil && after != nil:
-		advice = fmt.Sprintf("the log has a gap. Use -at %s or -at %s", moment(before.LogUntil), moment(after.LogSince))
+		advice = fmt.Sprintf("the log has a gap. Use -at %s or -at %s", formatMoment(before.LogUntil), formatMoment(after.LogSince))
 	case before != nil && before.hole != nil:
 		advice = before.explainBreak(before.hole).Error()
 	case before != nil:
-		advice = "the log ends earlier. For its last moment, use -at " + moment(before.LogUntil)
+		advice = "the log ends earlier. For its last moment, use -at " + formatMoment(before.LogUntil)
 	case after != nil:
-		advice = "the log starts later. For its first moment, use -at " + moment(after.LogSince)
+		advice = "the log starts later. For its first moment, use -at " + formatMoment(after.LogSince)
 	}
-	return api.Errorf(api.CodeInvalid, "cannot restore to %s: %s", moment(at), advice)
+	return api.Errorf(api.CodeInvalid, "cannot restore to %s: %s", formatMoment(at), advice)
 }
 
 // explainBreak adds to a *walarchive.BrokenError what can still be restored.
@@ -206,7 +206,7 @@ func (m *manifest) explainBreak(err error) error {
 	case broken.Until.Before(m.Log.Complete):
 		return failure("%w. For the data before it, restore backup %s by its ID", broken, m)
 	}
-	return failure("%w. For the last moment before it, restore with -at %s", broken, moment(broken.Until))
+	return failure("%w. For the last moment before it, restore with -at %s", broken, formatMoment(broken.Until))
 }
 
 // replayed returns a copy of the manifest that stands for its data at a later moment.

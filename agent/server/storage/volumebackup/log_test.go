@@ -79,7 +79,7 @@ func TestWhichDataARestoreGets(t *testing.T) {
 			of.At = second(c.at)
 		}
 		ctx := api.WithPermissions(t.Context(), &api.Permissions{Owner: true})
-		if m, err := (found{name: "data", backups: c.backups}).data(ctx, of); err != nil {
+		if m, err := (found{name: "data", backups: c.backups}).selectBackup(ctx, of); err != nil {
 			got = err.Error()
 		} else {
 			got = m.ID + " " + string(m.replay) + m.Time.Format(" 05")
@@ -165,10 +165,10 @@ func TestAdviceKeepsTheLog(t *testing.T) {
 		f := found{name: "data", backups: []*manifest{backupAt(s, "stop", "", 5), backupAt(s, "base", "a", 2)}}
 		f.backups[0].Since = second(5)
 		doubt(&f, f.backups[0], f.backups[1])
-		_, err := f.data(ctx, api.VolumeBackupSelector{})
+		_, err := f.selectBackup(ctx, api.VolumeBackupSelector{})
 		fails(t, err, why)
 		fails(t, err, f.backups[1].String()+" with -at 2027-01-01T00:00:09Z")
-		_, err = f.data(ctx, api.VolumeBackupSelector{Backup: "base", At: second(9)})
+		_, err = f.selectBackup(ctx, api.VolumeBackupSelector{Backup: "base", At: second(9)})
 		succeeds(t, err)
 	}
 }

@@ -241,7 +241,7 @@ func (r *nodeRecovery) latestBackup(ctx context.Context,
 	f.errors = nil
 	f.backups = ofInstance(f.backups, f.backups[i].Instance)
 	row, _ := r.state.BackedUpVolumeAt(d.NodeID, d.Volume)
-	latest, err := f.data(ctx, api.VolumeBackupSelector{})
+	latest, err := f.selectBackup(ctx, api.VolumeBackupSelector{})
 	if err != nil {
 		return latest, warnings, err
 	}

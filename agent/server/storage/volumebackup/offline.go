@@ -42,7 +42,7 @@ func ReadOffline(ctx context.Context, targets []backup.Target, key *seal.Key, na
 				f.offer(newest), newest.NodeName, f.offer(m), m.NodeName)
 		}
 	}
-	m, err := f.data(ctx, of)
+	m, err := f.selectBackup(ctx, of)
 	if err != nil {
 		return nil, err
 	}

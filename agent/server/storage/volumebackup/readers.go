@@ -18,7 +18,7 @@ func unitsLeft(taken, _, n int64) bool { return taken+n <= allUnits }
 
 // read runs work once no deletion is running in the repository.
 func (r *readers) read(ctx context.Context, repository string, work func() error) error {
-	return holding(ctx, &r.pool, repository, unitsLeft, work)
+	return withPoolUnit(ctx, &r.pool, repository, unitsLeft, work)
 }
 
 // unlessRead runs a deletion, or leaves it to the next backup if somebody is reading.

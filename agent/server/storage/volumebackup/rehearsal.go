@@ -138,7 +138,7 @@ func (r *rehearsal) findBackup(ctx context.Context, stores []store, name string,
 		f.backups = past
 		f.onlyPast = true
 	}
-	return f.data(ctx, of)
+	return f.selectBackup(ctx, of)
 }
 
 // chooseNode returns "" to leave the choice to the scheduler. That won't do right after a restore of the cluster, when

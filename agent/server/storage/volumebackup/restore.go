@@ -84,7 +84,8 @@ func (s *Service) findForRestore(ctx context.Context, stores []store, name strin
 	if !r.NotBefore.IsZero() && len(f.backups) > 0 {
 		f.errors = nil
 	}
-	m, err := f.data(ctx, r.VolumeBackupSelector) // Anyone who can restore a backup can run a job that reads it.
+	// Anyone who can restore a backup can run a job that reads it.
+	m, err := f.selectBackup(ctx, r.VolumeBackupSelector)
 	if err == nil && m.Time.Before(r.NotBefore) {
 		return nil, api.Errorf(api.CodeConflict, "backup %s is older than planned, so more would be lost: check the stores, and run the command again", m)
 	}

@@ -255,7 +255,7 @@ func (r *run) check(ctx context.Context, repo repository, subset string) error {
 		r.damaged(err.Error())
 	}
 	// Another cluster's repository also looks damaged while that cluster prunes it.
-	if len(backups) == 0 || backups[0].own() {
+	if len(backups) == 0 || backups[0].fromThisCluster() {
 		_ = repo.put(ctx, repo.record(damageFile), nil) // If the store is full, the row knows.
 	}
 	return err
@@ -365,7 +365,7 @@ func (r *run) newManifest(repo repository, from *source, node *api.Node) *manife
 	v := node.Volume(from.Volume)
 	m := &manifest{
 		VolumeBackup: api.VolumeBackup{Volume: v.Name, Instance: from.instance(), NodeName: node.Name,
-			Time: r.now().UTC(), Dump: from.dump(),
+			Time: r.now().UTC(), Dump: from.isDump(),
 			AfterStop: !from.active && !r.status.Stopped.IsZero()},
 		Source: api.NodeVolume{Name: v.Name, Namespaces: api.NamespaceList{from.job.Namespace()}},
 		Job:    from.job.Name, Task: from.task.Name, Slot: from.slot,

@@ -122,7 +122,7 @@ func TestLastBackup(t *testing.T) {
 					Results: fsm.VolumeBackupResults{LastGood: time.Now()}, LastFor: lastFor})
 			}
 			c.Report(api.HealthHealthy)
-			equal(t, "a dump is due", due() && from.dump(), true)
+			equal(t, "a dump is due", due() && from.isDump(), true)
 			c.Apply(stop)
 			c.Schedule()
 			equal(t, name+": due while the instance stops", due(), false)
@@ -136,7 +136,7 @@ func TestLastBackup(t *testing.T) {
 				c.Apply(reap)
 				equal(t, "the job", c.Machine.Snapshot().Job("web"), nil)
 			}
-			equal(t, name+": the files are due", due() && !from.dump() && from.policy.Keep == 2, true)
+			equal(t, name+": the files are due", due() && !from.isDump() && from.policy.Keep == 2, true)
 			backUp(v.Stores[0].Stopped)
 			equal(t, name+": the schedule has ended", !due() && v.Stores[0].Every == 0, true)
 		})

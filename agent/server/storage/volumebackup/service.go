@@ -165,8 +165,8 @@ func (s *Service) noStore() error {
 	return api.Errorf(api.CodeInvalid, "the cluster has no store for backups: add a backup block to its settings with 'cube settings apply'")
 }
 
-// holding runs work once the holder has a unit of the pool.
-func holding[H comparable](ctx context.Context, pool *share.PoolOf[H], holder H, rule share.Rule,
+// withPoolUnit runs work once the holder has a unit of the pool.
+func withPoolUnit[H comparable](ctx context.Context, pool *share.PoolOf[H], holder H, rule share.Rule,
 	work func() error) error {
 	if pool.Wait(ctx, holder, rule) != nil {
 		return context.Cause(ctx)
@@ -177,12 +177,12 @@ func holding[H comparable](ctx context.Context, pool *share.PoolOf[H], holder H,
 
 // inPool runs work as one of a pool's maxTransfers.
 func inPool[H comparable](ctx context.Context, pool *share.PoolOf[H], holder H, work func() error) error {
-	return holding(ctx, pool, holder, share.Soft(maxTransfers), work)
+	return withPoolUnit(ctx, pool, holder, share.Soft(maxTransfers), work)
 }
 
 // exclusively runs work as a transfer, while nothing else writes to the lineage's repositories or checks them.
 func (s *Service) exclusively(ctx context.Context, namespace, volume, lineage string, work func() error) error {
-	return holding(ctx, &s.volumes, volume+" "+lineage, share.Each(1), func() error {
+	return withPoolUnit(ctx, &s.volumes, volume+" "+lineage, share.Each(1), func() error {
 		return inPool(ctx, &s.transfers, api.RootNamespace(namespace), work)
 	})
 }

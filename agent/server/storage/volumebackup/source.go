@@ -62,7 +62,7 @@ func (found sources) addOrphan(s *fsm.Snapshot, v fsm.BackedUpVolume) {
 	if found[v.VolumeKey] != nil || !scheduled {
 		return
 	}
-	if !s.HasVolumeCopy(v.VolumeCopy) || declines(s.Job(w.Job).ForSlot(w.Slot), v.Volume) {
+	if !s.HasVolumeCopy(v.VolumeCopy) || usesWithoutBackup(s.Job(w.Job).ForSlot(w.Slot), v.Volume) {
 		return
 	}
 	found[v.VolumeKey] = &source{VolumeCopy: v.VolumeCopy, job: &api.Job{Name: w.Job}, task: &api.Task{Name: w.Task},
@@ -80,8 +80,8 @@ func (v *source) noteBorrowers(s *fsm.Snapshot) {
 	v.active = v.active || v.lent
 }
 
-// declines reports whether a job still has a volume, but no backup block for it.
-func declines(j *api.Job, volume string) bool {
+// usesWithoutBackup reports whether a job still has a volume, but no backup block for it.
+func usesWithoutBackup(j *api.Job, volume string) bool {
 	return j != nil && j.Uses(volume) && !j.BacksUp(volume)
 }
 
@@ -177,7 +177,7 @@ func (found sources) add(s *fsm.Snapshot, v source, volume string) {
 		v.host = n.Volume(volume).Made == nil
 	}
 	v.label = s.VolumeAt(v.NodeID, volume).VolumeLabel
-	if !v.active && v.dump() {
+	if !v.active && v.isDump() {
 		v.policy = atRest(v.policy.Every, v.policy.Keep)
 	}
 	v.noteBorrowers(s)
@@ -211,20 +211,20 @@ func (v *source) check(s *fsm.Snapshot) error {
 		return failure("the volume on node %s is not the current copy", n.Name)
 	case slices.Contains(n.MovingVolumes, v.Volume):
 		return failure("the volume is being moved or restored")
-	case v.dump() && v.row.ID == 0:
+	case v.isDump() && v.row.ID == 0:
 		return failure("%s is not running, so it cannot run the backup command", v.instance())
 	}
 	return nil
 }
 
-func (v *source) dump() bool { return len(v.policy.Command) > 0 }
+func (v *source) isDump() bool { return len(v.policy.Command) > 0 }
 
 // ready reports whether a backup is likely to succeed.
 func (v *source) ready(s *fsm.Snapshot) bool {
 	if v.check(s) != nil {
 		return false
 	}
-	if !v.dump() && v.empty(s) {
+	if !v.isDump() && v.empty(s) {
 		return false
 	}
 	if v.lent || v.job.Type.Completes() {

@@ -84,9 +84,9 @@ func (s store) path(parts ...string) string {
 
 func (m *manifest) file() string { return m.repository.record(m.ID + manifestSuffix) }
 
-// own reports whether this very cluster made the backup. It changes no other repositories, not even its ancestors',
-// because it can't know that they are gone.
-func (m *manifest) own() bool { return m.Ancestry.Equal(m.repository.ancestry) }
+// fromThisCluster reports whether this very cluster made the backup. A cluster changes no other repositories, not even
+// its ancestors', because it can't know that they are gone.
+func (m *manifest) fromThisCluster() bool { return m.Ancestry.Equal(m.repository.ancestry) }
 
 // encode seals the manifest together with its name, so that it can't be copied to another volume.
 func (m *manifest) encode() ([]byte, error) {

@@ -37,7 +37,7 @@ func (s *Service) Inspect(ctx context.Context, suspected []api.Loss, c api.Conse
 			probes.Go(func() { disproved[i] = s.coversNothing(ctx, l) && !s.awaitsRestore(ctx, snapshot, &l.Data) })
 		case api.LossUnmounted, api.LossRemounted, api.LossSubpath, api.LossRenamed:
 			probes.Go(func() {
-				disproved[i] = s.onlyHasSeed(ctx, snapshot, &l.Data) || s.unused(ctx, snapshot, &l.Data)
+				disproved[i] = s.onlyHasSeed(ctx, snapshot, &l.Data) || s.emptyPerInstance(ctx, snapshot, &l.Data)
 			})
 		}
 	}
@@ -81,8 +81,9 @@ func (s *Service) coversNothing(ctx context.Context, l *api.Loss) bool {
 	return l.Given || !found.IsFile
 }
 
-// unused reports whether a volume with PerInstance is empty right now. Many programs never write to their VOLUME.
-func (s *Service) unused(ctx context.Context, snapshot *fsm.Snapshot, d *api.VolumeData) bool {
+// emptyPerInstance reports whether a volume with PerInstance is empty right now. Many programs never write to
+// their VOLUME.
+func (s *Service) emptyPerInstance(ctx context.Context, snapshot *fsm.Snapshot, d *api.VolumeData) bool {
 	n, j := snapshot.Node(d.NodeID), snapshot.Job(d.Job).ForSlot(snapshot.OwnVolume(d.Volume).Slot)
 	perInstance := func(t *api.Task) bool {
 		return slices.ContainsFunc(t.Volumes, func(r api.VolumeRequest) bool {
@@ -121,7 +122,7 @@ func (s *Service) mayStillWrite(ctx context.Context, snapshot *fsm.Snapshot, l *
 		return false // The machine has rejoined, which has ended its earlier instances.
 	case s.roster.Node(n.ID) == api.MemberAlive:
 		sign = "other machines heard from it in the last seconds"
-	case len(neighbors) == 0 && s.answers(ctx, n, s.probeHost(snapshot, n)):
+	case len(neighbors) == 0 && s.machineAnswers(ctx, n, s.probeHost(snapshot, n)):
 		sign = "it answers at " + s.probeHost(snapshot, n)
 	}
 	if sign != "" {
@@ -147,8 +148,9 @@ func (s *Service) probeHost(snapshot *fsm.Snapshot, n *api.Node) string {
 	return cmp.Or(external, n.Address)
 }
 
-// answers reports whether a node's machine reacts to a connection. A refusal counts: containers outlive their agent.
-func (s *Service) answers(ctx context.Context, n *api.Node, at string) bool {
+// machineAnswers reports whether a node's machine reacts to a connection. A refusal counts, because containers
+// outlive their agent.
+func (s *Service) machineAnswers(ctx context.Context, n *api.Node, at string) bool {
 	gossip := s.roster.GossipAddress(n.ID) // Firewalls leave this port open.
 	for _, server := range s.roster.Servers() {
 		host, port, _ := net.SplitHostPort(server.GossipAddr)

@@ -40,7 +40,7 @@ func listViews(p *api.Permissions, s *fsm.Snapshot, prefix string) []*api.Volume
 		all.addNode(s, n)
 	}
 	for _, b := range s.AllVolumeBindings() {
-		v := all.at(cmp.Or(s.Node(b.NodeID), &api.Node{ID: b.NodeID, Name: b.NodeName}), b.Volume)
+		v := all.getOrAdd(cmp.Or(s.Node(b.NodeID), &api.Node{ID: b.NodeID, Name: b.NodeName}), b.Volume)
 		v.Label = b.Label
 		v.State = cmp.Or(v.State, b.State)
 		v.Bindings = append(v.Bindings, b)
@@ -64,8 +64,8 @@ func listViews(p *api.Permissions, s *fsm.Snapshot, prefix string) []*api.Volume
 // viewSet collects what is known about each name on each node.
 type viewSet map[fsm.VolumeKey]*api.VolumeView
 
-// at adds the view if it is new. It is Gone unless addNode finds the volume.
-func (all viewSet) at(n *api.Node, name string) *api.VolumeView {
+// getOrAdd returns the view of a node's volume. A new view is Gone unless addNode finds the volume.
+func (all viewSet) getOrAdd(n *api.Node, name string) *api.VolumeView {
 	key := fsm.VolumeKey{NodeID: n.ID, Volume: name}
 	if all[key] == nil {
 		all[key] = &api.VolumeView{NodeVolume: api.NodeVolume{Name: name}, NodeID: n.ID, NodeName: n.Name,
@@ -78,7 +78,7 @@ func (all viewSet) at(n *api.Node, name string) *api.VolumeView {
 func (all viewSet) addNode(s *fsm.Snapshot, n *api.Node) {
 	for _, reported := range n.Volumes {
 		row, state := s.VolumeOfCopy(n.ID, reported.Name, reported.ID)
-		v := all.at(n, reported.Name)
+		v := all.getOrAdd(n, reported.Name)
 		v.NodeVolume = reported
 		v.Gone = false
 		v.Replaced = slices.Contains(n.SpareCopies, v.Name)
@@ -96,7 +96,7 @@ func (all viewSet) addNode(s *fsm.Snapshot, n *api.Node) {
 	})
 	for _, a := range users {
 		for _, r := range api.VolumeClaims(a.Volumes) {
-			v := all.at(n, r.Source)
+			v := all.getOrAdd(n, r.Source)
 			v.Hold.Add(r.Access)
 			v.Claims = append(v.Claims, api.VolumeClaim{Allocation: a.ID, Name: a.Name, Job: a.Job,
 				Access: r.Access, Phase: a.Phase, Desired: a.Desired})
@@ -110,7 +110,7 @@ func (all viewSet) addTrash(p *api.Permissions, s *fsm.Snapshot, n *api.Node) {
 		if !p.SeesAll() && !view.SeesAnyOf(p, t.Namespaces) {
 			continue
 		}
-		v := all.at(n, t.Volume)
+		v := all.getOrAdd(n, t.Volume)
 		if v.Deleted() && len(v.Trash) == 0 {
 			row, state := s.VolumeOfCopy(n.ID, t.Volume, t.ID)
 			v.Label = cmp.Or(row.VolumeLabel, t.Label)

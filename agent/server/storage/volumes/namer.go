@@ -184,7 +184,7 @@ func (v namer) name(r *api.VolumeRequest) (meaning, error) {
 	case used.name != "":
 		return used, nil
 	case api.CheckName(source) != nil:
-		return v.inFull(source), nil
+		return v.resolveFullName(source), nil
 	case r.PerInstance || v.exists(own.name):
 		return own, nil
 	case v.onHost(source):
@@ -197,8 +197,8 @@ func (v namer) name(r *api.VolumeRequest) (meaning, error) {
 	return own, nil
 }
 
-// inFull is like name for a source that is spelled as a volume's whole name.
-func (v namer) inFull(source string) meaning {
+// resolveFullName is like name for a source that is spelled as a volume's whole name.
+func (v namer) resolveFullName(source string) meaning {
 	asked, _ := api.AskedVolume("", source)
 	switch { // The job is valid.
 	case asked.Label.Owner == "" || v.onHost(source):

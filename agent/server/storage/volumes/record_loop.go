@@ -26,7 +26,7 @@ func (l *recordLoop) Run(ctx context.Context) error {
 		for _, v := range s.Volumes() {
 			for _, c := range v.Copies {
 				if step := missingStep(s.Node(c.NodeID), &v, c); step != "" {
-					l.tell(ctx, c.NodeID,
+					l.sendChange(ctx, c.NodeID,
 						model.VolumeChange{Step: step, Name: v.Name, Copy: c.ID, Label: v.VolumeLabel})
 					next.At = l.Now().Add(copyInterval)
 				}
@@ -57,7 +57,7 @@ func missingStep(n *api.Node, v *api.Volume, c api.Copy) model.VolumeStep {
 	return ""
 }
 
-func (l *recordLoop) tell(ctx context.Context, node string, c model.VolumeChange) {
+func (l *recordLoop) sendChange(ctx context.Context, node string, c model.VolumeChange) {
 	ctx, cancel := context.WithTimeout(ctx, copyCallTimeout)
 	defer cancel()
 	if _, err := l.Worker.change(ctx, node, c); err != nil {

@@ -118,7 +118,7 @@ func (a Archive) List(ctx context.Context) (x Index, err error) {
 		if err != nil {
 			break
 		}
-		if _, hole := x.from(x.start()); hole == nil {
+		if _, hole := x.piecesFrom(x.start()); hole == nil {
 			break
 		}
 	}
@@ -153,8 +153,9 @@ func (x Index) start() pgwal.LSN {
 	return x.pieces[0].start
 }
 
-// from returns the pieces that continue the log from a position, and a *BrokenError if others follow after a hole.
-func (x Index) from(at pgwal.LSN) (run []piece, _ error) {
+// piecesFrom returns the pieces that continue the log from a position, and a *BrokenError if others follow after a
+// hole.
+func (x Index) piecesFrom(at pgwal.LSN) (run []piece, _ error) {
 	last := piece{end: at}
 	for _, p := range x.pieces {
 		switch {
@@ -174,7 +175,7 @@ func (x Index) from(at pgwal.LSN) (run []piece, _ error) {
 // Reach returns how far the log goes on from a position, and the moment up to which it has all commits. That is zero if
 // the log ends earlier. If it is cut short by a hole, Reach also returns a *BrokenError.
 func (x Index) Reach(from pgwal.LSN) (end pgwal.LSN, until time.Time, _ error) {
-	run, err := x.from(from)
+	run, err := x.piecesFrom(from)
 	if len(run) == 0 {
 		return from, time.Time{}, err
 	}
@@ -190,7 +191,7 @@ func (x Index) Until() time.Time {
 // Open reads the log from a position on. Read ends with io.EOF, a *BrokenError or the store's error.
 func (x Index) Open(ctx context.Context, from pgwal.LSN) io.Reader {
 	r := &reader{ctx: ctx, archive: x.archive, read: piece{end: from}}
-	r.pieces, r.hole = x.from(from)
+	r.pieces, r.hole = x.piecesFrom(from)
 	return r
 }
 
@@ -233,7 +234,7 @@ func (r *reader) next() error {
 		if err != nil {
 			return err
 		}
-		r.pieces, r.hole = x.from(r.read.end)
+		r.pieces, r.hole = x.piecesFrom(r.read.end)
 		r.pieces = slices.DeleteFunc(r.pieces, func(p piece) bool {
 			beforeWanted := p.end < wanted.end || p.until.Before(wanted.until)
 			return p.end == r.read.end && beforeWanted
@@ -244,7 +245,7 @@ func (r *reader) next() error {
 
 // Check returns a *BrokenError if the log has a hole after a position. It also reads one of several parts, from 1.
 func (x Index) Check(ctx context.Context, from pgwal.LSN, part, parts int) error {
-	run, err := x.from(from)
+	run, err := x.piecesFrom(from)
 	for i := part - 1; i < len(run) && err == nil; i += parts {
 		r := reader{ctx: ctx, archive: x.archive, pieces: run[i:], read: piece{end: from}}
 		if i > 0 {
@@ -271,7 +272,7 @@ func (x Index) where(keep func(piece) bool) []piece {
 // Merge joins small pieces of the same hour. Otherwise, each day would add 17,280 files. It returns a *BrokenError if
 // it comes across damage, and must not overlap with Trim.
 func (x Index) Merge(ctx context.Context) error {
-	run, err := x.from(x.start())
+	run, err := x.piecesFrom(x.start())
 	for len(run) > 0 && err == nil {
 		n, hour := 1, run[0].until.Truncate(time.Hour)
 		for n < len(run) && run[n].end-run[0].start <= maxPiece && run[n].until.Truncate(time.Hour).Equal(hour) {

@@ -21,8 +21,8 @@ func jobHolder(ctx context.Context, job string) holder {
 	return holder{fmt.Sprintf("job %q", job), "run 'cube task stop " + job + "'"}
 }
 
-// or returns the advice, followed by the holder's own fix if it has one.
-func (h holder) or(advice string) string {
+// withFix returns the advice, followed by the holder's own fix if it has one.
+func (h holder) withFix(advice string) string {
 	if h.fix == "" {
 		return advice
 	}
@@ -67,7 +67,7 @@ func (c claims) explain(ctx context.Context, n *api.Node, answer []model.Conflic
 			if within(len(c.names)) && len(v.names) < len(c.names) {
 				name := c.names[found.Index]
 				v.names = append(v.names, name.errorf("'docker exec %s' won't reach this task, because %s has that name on %s. %s",
-					name.value, h.who, n.Name, h.or("Choose another name")))
+					name.value, h.who, n.Name, h.withFix("Choose another name")))
 			}
 		}
 	}
@@ -90,7 +90,7 @@ func explainPort(p claim[api.Port], n *api.Node, found model.Conflict, h holder)
 }
 
 func portTaken(p claim[api.Port], n *api.Node, port string, h holder) *api.FieldError {
-	return p.errorf("port %s on %s is in use by %s. %s", port, n.Name, h.who, h.or(choosePort))
+	return p.errorf("port %s on %s is in use by %s. %s", port, n.Name, h.who, h.withFix(choosePort))
 }
 
 func explainNetwork(c claim[api.JobNetwork], n *api.Node, found model.Conflict, h holder) *api.FieldError {
@@ -106,7 +106,7 @@ func explainNetwork(c claim[api.JobNetwork], n *api.Node, found model.Conflict, 
 			h.who = "a network of " + h.who
 		}
 	}
-	return c.errorf("subnet %s overlaps %s on %s. %s", found.Subject, h.who, n.Name, h.or("Choose another subnet"))
+	return c.errorf("subnet %s overlaps %s on %s. %s", found.Subject, h.who, n.Name, h.withFix("Choose another subnet"))
 }
 
 // ignoredNames warns about the container names that have no effect. It does so once, because a Compose file may keep

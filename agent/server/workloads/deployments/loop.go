@@ -93,7 +93,7 @@ func (d *Loop) Evaluate(now time.Time) (active int, deadline time.Time, err erro
 		if d.due(s, row, j, now) {
 			var m *deployment.Step
 			j, m = evaluateDeployment(s, row, now)
-			if w := d.watches.byID[row.ID]; w != nil && accepts(m) {
+			if w := d.watches.byID[row.ID]; w != nil && acceptsVersion(m) {
 				w.ready.Notify()
 			} else if m != nil && len(moves) < maxTransitionsPerEntry {
 				moves = append(moves, *m)

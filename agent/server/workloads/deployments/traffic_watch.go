@@ -53,8 +53,8 @@ func watchedTasks(s *fsm.Snapshot, d *model.Deployment) (tasks []*api.Task) {
 	return tasks
 }
 
-// accepts reports whether the step declares the new version good.
-func accepts(m *deployment.Step) bool {
+// acceptsVersion reports whether the step declares the new version good.
+func acceptsVersion(m *deployment.Step) bool {
 	if m == nil {
 		return false
 	}
@@ -147,14 +147,14 @@ func (w *trafficWatch) check(ctx context.Context) (active bool) {
 		return false
 	}
 	_, m := evaluateDeployment(s, d, now)
-	w.readySince = since(accepts(m), w.readySince, now)
-	w.worseSince = since(f.worse != "", w.worseSince, now)
+	w.readySince = trueSince(acceptsVersion(m), w.readySince, now)
+	w.worseSince = trueSince(f.worse != "", w.worseSince, now)
 	switch {
 	case f.worse != "" && now.Sub(w.worseSince) >= confirmTime:
 		v := Assess(s, d, now)
 		m = &deployment.Step{ID: d.ID, Seen: d.ModifyIndex, To: model.StepFail, Reason: f.worse, Healthy: v.Healthy,
 			Tasks: v.Tasks}
-	case f.worse != "" || !accepts(m) || now.Sub(w.readySince) < f.wait:
+	case f.worse != "" || !acceptsVersion(m) || now.Sub(w.readySince) < f.wait:
 		return f.active
 	case m.To == model.StepSucceed:
 		m.Reason = cmp.Or(f.unproven, m.Reason)
@@ -167,8 +167,8 @@ func (w *trafficWatch) check(ctx context.Context) (active bool) {
 	return true
 }
 
-// since returns the time since which a condition has held, or zero.
-func since(holds bool, before, now time.Time) time.Time {
+// trueSince returns the time since which a condition has held, or zero.
+func trueSince(holds bool, before, now time.Time) time.Time {
 	if !holds {
 		return time.Time{}
 	}

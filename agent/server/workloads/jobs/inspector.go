@@ -97,7 +97,7 @@ func (in *inspector) taskProblems(j *api.Job, summary *api.JobSummary) (found []
 		p.Job = cmp.Or(j.Parent, j.Name)
 		p.Task = task
 		p.ID = "task/" + p.Job + "/" + task
-		found = append(found, in.withWayBack(p, summary))
+		found = append(found, in.withRevertHint(p, summary))
 	}
 	instances := in.scanInstances(j, summary)
 	var waiting []*api.Explanation
@@ -165,8 +165,8 @@ func (in *inspector) awaitsScheduler(j *api.Job) bool {
 	return e.Status == api.EvalFailed || overdue
 }
 
-// withWayBack suggests a revert if an update has gone wrong, and there is a version to go back to.
-func (in *inspector) withWayBack(p api.Problem, s *api.JobSummary) api.Problem {
+// withRevertHint suggests a revert if an update has gone wrong, and there is a version to go back to.
+func (in *inspector) withRevertHint(p api.Problem, s *api.JobSummary) api.Problem {
 	if s.Status != api.JobUpdateFailed && s.Status != api.JobUpdateStuck {
 		return p
 	}
@@ -200,7 +200,7 @@ func (in *inspector) scanInstances(j *api.Job, summary *api.JobSummary) (byTask 
 	}
 	byTask = map[string]*sickInstances{}
 	for row := range in.JobRows(j.Name) {
-		if !matters(j, summary, &row) {
+		if !shouldRun(j, summary, &row) {
 			continue
 		}
 		ready := row.Phase == api.PhaseRunning && (row.Health == api.HealthHealthy || j.Type.Completes())
@@ -212,7 +212,7 @@ func (in *inspector) scanInstances(j *api.Job, summary *api.JobSummary) (byTask 
 		if byTask[row.Task] == nil {
 			byTask[row.Task] = &sickInstances{}
 		}
-		in.sortInstance(byTask[row.Task], j, &row, summary.Desired)
+		in.classifyInstance(byTask[row.Task], j, &row, summary.Desired)
 	}
 	if len(byTask) == 0 && summary.Desired >= minRemembered {
 		in.fine[j.Name] = index
@@ -224,8 +224,8 @@ func isUnreachable(row *model.AllocationRow) bool {
 	return row.Disconnected || row.Failure == model.FailureEngine
 }
 
-// sortInstance counts an instance in its group, unless it is just starting. The worst one is the group's example.
-func (in *inspector) sortInstance(s *sickInstances, j *api.Job, row *model.AllocationRow, desired int) {
+// classifyInstance counts an instance in its group, unless it is just starting. The worst one is the group's example.
+func (in *inspector) classifyInstance(s *sickInstances, j *api.Job, row *model.AllocationRow, desired int) {
 	status, _ := in.AllocationStatusOf(row.ID)
 	group := &s.slow
 	switch {
@@ -252,8 +252,8 @@ func (in *inspector) sortInstance(s *sickInstances, j *api.Job, row *model.Alloc
 		Node: in.NodeName(row.Node), Label: wording.TaskLabel(j, row.Task), Batch: j.Type.Completes()}
 }
 
-// matters reports whether the instance should be running. Lost instances don't, but their replacements do.
-func matters(j *api.Job, summary *api.JobSummary, row *model.AllocationRow) bool {
+// shouldRun reports whether the instance should be running. Lost instances don't, but their replacements do.
+func shouldRun(j *api.Job, summary *api.JobSummary, row *model.AllocationRow) bool {
 	t := j.Task(row.Task)
 	if t == nil || row.Desired != api.DesiredRun {
 		return false

@@ -79,7 +79,7 @@ func runView(snapshot *fsm.Snapshot, j *api.Job) api.Run {
 		r.Message = wording.QueuedRun(snapshot.Job(j.Parent))
 		return r
 	}
-	if a, ok := view.Allocation(snapshot, tellingInstance(snapshot, j.Name)); ok {
+	if a, ok := view.Allocation(snapshot, failedOrLatestInstance(snapshot, j.Name)); ok {
 		r.Node = a.NodeName
 		r.ExitCode = a.ExitCode
 		r.StartedAt, r.FinishedAt = a.StartedAt, a.FinishedAt
@@ -98,8 +98,8 @@ func runView(snapshot *fsm.Snapshot, j *api.Job) api.Run {
 	return r
 }
 
-// tellingInstance returns an instance of the job that has failed, or else the latest. It is 0 if there is none.
-func tellingInstance(snapshot *fsm.Snapshot, job string) api.ID {
+// failedOrLatestInstance returns an instance of the job that has failed, or else the latest. It is 0 if there is none.
+func failedOrLatestInstance(snapshot *fsm.Snapshot, job string) api.ID {
 	var latest model.AllocationRow
 	for row := range snapshot.JobRows(job) {
 		if row.Phase == api.PhaseFailed {

@@ -51,7 +51,7 @@ func Judge(status *api.JobStatus, f Facts) api.Readiness {
 	j.out.NoNodes = f.NoNodes && j.Evaluation != nil && j.Evaluation.Status == api.EvalBlocked
 	j.survey()
 	j.count()
-	j.out.State, j.out.Summary = j.version()
+	j.out.State, j.out.Summary = j.judgeVersion()
 	if j.out.State != api.ReadinessReady {
 		j.out.Reasons = j.reasons()
 		j.out.Retrying = j.retrying()
@@ -60,14 +60,14 @@ func Judge(status *api.JobStatus, f Facts) api.Readiness {
 	return j.out
 }
 
-func (j *judge) version() (api.ReadinessState, string) {
+func (j *judge) judgeVersion() (api.ReadinessState, string) {
 	e := j.Evaluation
 	paused := j.deployment != nil && j.deployment.Status == api.DeploymentPaused
 	switch {
 	case j.Job.Stopped:
 		return api.ReadinessFailed, fmt.Sprintf("job %q was stopped", j.Job.Name)
 	case j.deploymentFailed() || paused:
-		return j.halted()
+		return j.judgeHalted()
 	case j.Release.Failed:
 		return api.ReadinessFailed, j.name() + " cannot start: " + wording.Reason(j.Release.Reason())
 	case j.Release.Step != "":
@@ -83,16 +83,16 @@ func (j *judge) version() (api.ReadinessState, string) {
 	case e != nil && e.Status == api.EvalFailed:
 		return api.ReadinessFailed, fmt.Sprintf("the scheduler failed to evaluate job %q", j.Job.Name)
 	case j.Deploying():
-		return j.duringDeployment()
+		return j.judgeDeploying()
 	}
-	return j.byInstances()
+	return j.judgeByInstances()
 }
 
-// halted judges a version whose deployment is paused or has failed. Its instances may still have become ready. For
+// judgeHalted judges a version whose deployment is paused or has failed. Its instances may still have become ready. For
 // example, a slow program may have started after the deadline.
-func (j *judge) halted() (api.ReadinessState, string) {
+func (j *judge) judgeHalted() (api.ReadinessState, string) {
 	d := j.deployment
-	state, summary := j.byInstances()
+	state, summary := j.judgeByInstances()
 	switch {
 	case state == api.ReadinessReady && !j.Job.Held() && j.Summary.Status != api.JobUpdateFailed:
 		return state, summary + j.deploymentNote()
@@ -103,9 +103,9 @@ func (j *judge) halted() (api.ReadinessState, string) {
 	return api.ReadinessFailed, "deployment of " + j.name() + " failed"
 }
 
-// duringDeployment never reports success, because the deployment decides that. The deployment also decides about
+// judgeDeploying never reports success, because the deployment decides that. The deployment also decides about
 // failure if it has canaries or would be reverted, unless the update is already known to be stuck.
-func (j *judge) duringDeployment() (api.ReadinessState, string) {
+func (j *judge) judgeDeploying() (api.ReadinessState, string) {
 	canaries, healthy := 0, true
 	for _, t := range j.deployment.Tasks {
 		if t.Canaries > 0 && !t.Promoted {
@@ -119,14 +119,14 @@ func (j *judge) duringDeployment() (api.ReadinessState, string) {
 		return api.ReadinessWaiting, fmt.Sprintf("%s: %d of %[2]d canaries healthy", j.name(), canaries)
 	}
 	decides := (j.Reverts || canaries > 0) && j.Summary.Status != api.JobUpdateStuck
-	if state, summary := j.byInstances(); state == api.ReadinessFailed && !decides {
+	if state, summary := j.judgeByInstances(); state == api.ReadinessFailed && !decides {
 		return state, summary
 	}
 	return j.waiting()
 }
 
-// byInstances judges the version without regard to its deployment.
-func (j *judge) byInstances() (api.ReadinessState, string) {
+// judgeByInstances judges the version without regard to its deployment.
+func (j *judge) judgeByInstances() (api.ReadinessState, string) {
 	ready, desired := j.out.Ready, j.out.Desired
 	everyNode := j.Job.Type.EveryNode()
 	var failure string
