@@ -78,7 +78,10 @@ func ProgressLess(r1 uint32, p1 api.Phase, r2 uint32, p2 api.Phase) bool {
 	if p2.Terminal() {
 		return true
 	}
-	return r1 < r2 || (r1 == r2 && p1 < p2)
+	if r1 != r2 {
+		return r1 < r2
+	}
+	return p1 < p2
 }
 
 // AllocationRow is the internal representation of an allocation, used by the scheduler and the servers. Building a row

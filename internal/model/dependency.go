@@ -22,7 +22,8 @@ func DependencyDeadline(d api.Dependency, j *api.Job, deployment *Deployment) ti
 	if j.Scaled != nil && j.Scaled.At.After(since) {
 		since = j.Scaled.At
 	}
-	if deployment != nil && deployment.Version == j.Version && deployment.Since.After(since) {
+	sameVersion := deployment != nil && deployment.Version == j.Version
+	if sameVersion && deployment.Since.After(since) {
 		since = deployment.Since
 	}
 	return since.Add(d.Timeout)
@@ -34,11 +35,17 @@ func (r *AllocationRow) EndsWait(d api.Dependency, on *api.Task) bool {
 	case r.Desired != api.DesiredRun:
 		return false
 	case r.FailedPermanently():
+		if d.Optional {
+			return true
+		}
 		// A program that may end has been running, even if that was too short for the scheduler to see.
-		return d.Optional || (d.Condition == api.DependRunning && on.MayEnd() && r.Failure == FailureExit)
+		return d.Condition == api.DependRunning && on.MayEnd() && r.Failure == FailureExit
 	}
-	return d.Optional && d.Condition != api.DependComplete && r.Live() &&
-		(r.Restarts > 0 || r.Health == api.HealthUnhealthy)
+	if !d.Optional || d.Condition == api.DependComplete {
+		return false
+	}
+	troubled := r.Restarts > 0 || r.Health == api.HealthUnhealthy
+	return r.Live() && troubled
 }
 
 // DependentRestarts returns the renewals that api.Dependency.Restart asks for when next, which has its version number,

@@ -81,7 +81,10 @@ func (d *Deployment) OnHold(task string) bool {
 
 // Unpromoted reports whether the task has canaries that have not been promoted.
 func (d *Deployment) Unpromoted(task string) bool {
-	if d == nil || (!d.Status.Active() && d.Status != api.DeploymentFailed) {
+	if d == nil {
+		return false
+	}
+	if !d.Status.Active() && d.Status != api.DeploymentFailed {
 		return false
 	}
 	t := d.Task(task)
@@ -125,7 +128,8 @@ const (
 // RetriesRelease reports whether submitting next creates a new version although it has the same content as j. d is the
 // deployment of j, or nil.
 func RetriesRelease(j *api.Job, next *api.Job, d *Deployment) bool {
-	return !slices.Equal(j.Holds, next.Holds) || (j.Held() && d != nil && d.Status == api.DeploymentFailed)
+	failed := d != nil && d.Status == api.DeploymentFailed
+	return !slices.Equal(j.Holds, next.Holds) || (j.Held() && failed)
 }
 
 // ReleaseWait describes a job's wait for the release step of another job. The zero value means that there is none.
@@ -149,10 +153,11 @@ func RetriesFailure(j *api.Job, rows iter.Seq[AllocationRow]) bool {
 		return false
 	}
 	for row := range rows {
-		if row.Version == j.Version && row.FailedPermanently() && row.Desired == api.DesiredRun {
-			if t := j.Task(row.Task); t.MayEnd() && int(row.Slot) < t.Count {
-				return true
-			}
+		if row.Version != j.Version || row.Desired != api.DesiredRun || !row.FailedPermanently() {
+			continue
+		}
+		if t := j.Task(row.Task); t.MayEnd() && int(row.Slot) < t.Count {
+			return true
 		}
 	}
 	return false
@@ -166,7 +171,10 @@ func Reruns(old, next *api.Job, d *Deployment,
 		return nil
 	}
 	for _, t := range next.Tasks {
-		if was := old.Task(t.Name); !t.MayEnd() || was == nil || !api.SameLineage(was, t) {
+		if !t.MayEnd() {
+			continue
+		}
+		if was := old.Task(t.Name); was == nil || !api.SameLineage(was, t) {
 			continue
 		}
 		r := api.Renewal{Task: t.Name, Before: next.Version}
@@ -182,8 +190,11 @@ func Reruns(old, next *api.Job, d *Deployment,
 	if len(renewals) == 0 || d == nil || !api.SpecEqual(old, next) {
 		return renewals
 	}
-	if d.Status.Active() || (d.Status == api.DeploymentFailed && reason.Has(d.Reason, reason.MoreErrors)) {
-		return nil // They have just run, or a new version would roll out what has failed too many requests.
+	if d.Status.Active() {
+		return nil // They have just run.
+	}
+	if d.Status == api.DeploymentFailed && reason.Has(d.Reason, reason.MoreErrors) {
+		return nil // A new version would roll out what has failed too many requests.
 	}
 	return renewals
 }

@@ -89,8 +89,8 @@ type Rejection struct {
 func EvaluationUnrelatedTo(e *api.Evaluation, last *AllocationRow, version uint64) bool {
 	switch e.Cause {
 	case api.CauseNodeDown, api.CauseNodeUp, api.CauseReconnect, api.CauseDrain, api.CauseRebalance:
-		return last.Version < version && last.Node != e.Node && !last.Disconnected && last.Phase != api.PhaseLost &&
-			last.Phase != api.PhaseFailed
+		unavailable := last.Disconnected || last.Phase == api.PhaseLost || last.Phase == api.PhaseFailed
+		return last.Version < version && last.Node != e.Node && !unavailable
 	}
 	return false
 }
@@ -118,5 +118,8 @@ type Reserved struct {
 // its current node n. Such a replacement may exceed the quota until the original has stopped. Otherwise, a namespace at
 // its quota could block drains, rebalances and failover.
 func (r *AllocationRow) IsMovedBy(version uint64, ask api.Resources, n *api.Node) bool {
-	return r.Live() && ask.Fits(r.Held) && (version == r.Version || n.Drain.Active() || n.Status != api.NodeReady)
+	if !r.Live() || !ask.Fits(r.Held) {
+		return false
+	}
+	return version == r.Version || n.Drain.Active() || n.Status != api.NodeReady
 }

@@ -28,7 +28,8 @@ type RescheduleHistory struct {
 // placed, in Unix nanoseconds. ok is false if no attempts remain.
 func NextReschedule(r api.Reschedule, p RescheduleHistory) (next RescheduleTracker, due int64, ok bool) {
 	next = p.Tracker
-	if next.Used == 0 || (r.Interval > 0 && p.EndedAt-next.Since >= int64(r.Interval)) {
+	intervalOver := r.Interval > 0 && p.EndedAt-next.Since >= int64(r.Interval)
+	if next.Used == 0 || intervalOver {
 		next.Since, next.Used = p.EndedAt, 0
 	}
 	if p.EndedAt-p.PlacedAt >= int64(max(r.MaxDelay, r.Delay)) {

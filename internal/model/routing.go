@@ -9,8 +9,11 @@ func CountEndpoint(c *api.EndpointCounts, row *AllocationRow) {
 	if row.Wanted() {
 		c.Total++
 	}
-	switch state, listed := row.EndpointState(); {
-	case !listed, row.Standby():
+	state, listed := row.EndpointState()
+	if !listed || row.Standby() {
+		return
+	}
+	switch {
 	case state == EndpointHealthy:
 		c.Healthy++
 	case state == EndpointDisconnected:
