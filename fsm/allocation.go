@@ -57,7 +57,11 @@ func (a *allocation) wanted() bool { return a.live() && a.desired == api.Desired
 // keepsFailing reports whether restarting the instance has not helped. One that runs again after one restart doesn't
 // count, because a reboot has the same effect.
 func (a *allocation) keepsFailing() bool {
-	return a.failure != model.FailureEngine && (a.restarts > 1 || (a.restarts == 1 && a.phase != api.PhaseRunning))
+	if a.failure == model.FailureEngine {
+		return false
+	}
+	stillDown := a.restarts == 1 && a.phase != api.PhaseRunning
+	return a.restarts > 1 || stillDown
 }
 
 // proven reports whether the instance is healthy and not reloading, so that a rolling update can proceed (see
@@ -193,11 +197,13 @@ func (s *state) change(j *job, old, a allocation) {
 		t.ended = s.index
 	}
 	stuck := a.failure != old.failure && (a.failure.OfImage() || a.failure == model.FailureEngine)
-	if ended || stuck || (old.countsHealthy() && !a.countsHealthy()) {
+	lostHealth := old.countsHealthy() && !a.countsHealthy()
+	if ended || stuck || lostHealth {
 		t.degraded = s.index
 	}
-	if ended || (a.phase == api.PhaseRunning && old.phase != api.PhaseRunning) || (a.health == api.HealthHealthy &&
-		!old.proven()) || s.endsOptionalWait(j, &old, &a) {
+	started := a.phase == api.PhaseRunning && old.phase != api.PhaseRunning
+	becameHealthy := a.health == api.HealthHealthy && !old.proven()
+	if ended || started || becameHealthy || s.endsOptionalWait(j, &old, &a) {
 		t.progress = s.index
 		s.jobProgressed(t.open)
 	}
@@ -219,7 +225,8 @@ func (s *state) change(j *job, old, a allocation) {
 // state has dropped them.
 func (s *state) reassign(old, a *allocation) {
 	instructed := a.desiredState != old.desiredState || a.version != old.version || a.tokenIndex != old.tokenIndex
-	dropped := a.seq < old.seq || (a.live() && !old.live())
+	recovered := a.live() && !old.live()
+	dropped := a.seq < old.seq || recovered
 	if !instructed && !dropped {
 		return
 	}
@@ -231,7 +238,9 @@ func (s *state) reassign(old, a *allocation) {
 
 // endsOptionalWait reports whether a change may let an optional dependent start; see model.AllocationRow.EndsWait.
 func (s *state) endsOptionalWait(j *job, old, a *allocation) bool {
-	troubled := (old.restarts == 0 && a.restarts > 0) || (a.health != old.health && a.health == api.HealthUnhealthy)
+	firstRestart := old.restarts == 0 && a.restarts > 0
+	becameUnhealthy := a.health != old.health && a.health == api.HealthUnhealthy
+	troubled := firstRestart || becameUnhealthy
 	optional := func(d api.Dependency) bool { return d.Optional && d.Task == s.names[a.task] }
 	return troubled && slices.ContainsFunc(j.current().Tasks, func(t *api.Task) bool {
 		return slices.ContainsFunc(t.DependsOn, optional)
@@ -360,7 +369,9 @@ func (l *loader) restoreAllocation(r *reader) {
 	if r.Err != nil {
 		return
 	}
-	if a.id <= l.last || !l.nodes[a.node] || !l.jobs[a.job] || a.phase > api.PhaseLost || len(ports) > 255 {
+	dangling := !l.nodes[a.node] || !l.jobs[a.job]
+	malformed := a.phase > api.PhaseLost || len(ports) > 255
+	if a.id <= l.last || dangling || malformed {
 		r.Fail("allocation %d is out of order or refers to an unknown job or node", a.id)
 		return
 	}

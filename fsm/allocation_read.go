@@ -196,8 +196,9 @@ func (s *Snapshot) Allocation(id api.ID) (*api.Allocation, bool) {
 		out.Replaces = s.text.Format(a.replaces)
 	}
 	for _, other := range s.allocations.ofSlot(a.job, a.task, a.slot) {
-		if other.replaces == id && (other.wanted() || !a.wanted()) {
-			// Ignore abandoned replacements, where the original allocation kept running.
+		// Ignore abandoned replacements, where the original allocation kept running.
+		abandoned := !other.wanted() && a.wanted()
+		if other.replaces == id && !abandoned {
 			out.ReplacedBy = s.text.Format(other.id)
 		}
 	}

@@ -64,7 +64,9 @@ func (s *state) restoreAuditLine(r *reader) {
 	line := r.String()
 	e, ok := api.ParseAuditLine(line)
 	head := s.audit.Head
-	if !ok || e.Seq == 0 || (head.Seq > 0 && (e.Seq != head.Seq+1 || e.Prev != head.Hash)) {
+	malformed := !ok || e.Seq == 0
+	followsHead := e.Seq == head.Seq+1 && e.Prev == head.Hash
+	if malformed || (head.Seq > 0 && !followsHead) {
 		r.Fail("invalid audit entry after entry %d", head.Seq)
 		return
 	}

@@ -33,7 +33,10 @@ func (j *job) revertsOnFailure() bool {
 func (s *state) revertFailed(d *model.Deployment) {
 	row := s.jobs.get(d.Job)
 	current := row.current()
-	if current.Stopped || current.Version != d.Version || !row.revertsOnFailure() {
+	if current.Stopped || current.Version != d.Version {
+		return
+	}
+	if !row.revertsOnFailure() {
 		return
 	}
 	plan, obstacle := s.planAutoRevert(row, d)
@@ -123,8 +126,9 @@ func (p *RevertPlan) takenPrivateRoute(target *api.Job) string {
 	for _, other := range p.Jobs {
 		for _, t := range other.Current.Tasks {
 			for _, r := range t.Routes {
-				taken := slices.ContainsFunc(claims, func(c api.RouteClaim) bool { return c.Name == r.Pattern() })
-				if taken && r.Private() && other.Current.Name != target.Name {
+				taken := other.Current.Name != target.Name &&
+					slices.ContainsFunc(claims, func(c api.RouteClaim) bool { return c.Name == r.Pattern() })
+				if taken && r.Private() {
 					return r.Pattern()
 				}
 			}
@@ -195,8 +199,11 @@ func (s *state) noteRolledBackSecrets(failed, stable *api.Job) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(tried)) {
 		c, err := s.Secret(name)
-		if err != nil || tried[name] != c.Last || working[name] == c.Last ||
-			slices.Contains(c.RolledBack, failed.Name) {
+		if err != nil {
+			continue
+		}
+		triedNewValue := tried[name] == c.Last && working[name] != c.Last
+		if !triedNewValue || slices.Contains(c.RolledBack, failed.Name) {
 			continue
 		}
 		next := *c

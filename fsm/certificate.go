@@ -209,7 +209,8 @@ type RenewCertificate struct{ Host string }
 func (b *SetCertificate) apply(s *state, who string) Result {
 	c := b.Certificate
 	old := s.CustomCertificate(c.Name)
-	if b.IfIndex != 0 && (old == nil || old.ModifyIndex != b.IfIndex) {
+	unchanged := old != nil && old.ModifyIndex == b.IfIndex
+	if b.IfIndex != 0 && !unchanged {
 		return s.done()
 	}
 	if err := s.CheckRoomForCustom(&c); err != nil {
@@ -291,8 +292,8 @@ func (s *state) retryCertificates() {
 }
 
 func (s *state) emitCertificate(job string, detail api.Reason) {
-	if j := s.jobs.get(job); detail != "" && j != nil && j.current() != nil {
-		s.emit(model.Event{Type: model.EventCertificate, Job: job, Version: j.current().Version, Detail: detail})
+	if j := s.currentJob(job); detail != "" && j != nil {
+		s.emit(model.Event{Type: model.EventCertificate, Job: job, Version: j.Version, Detail: detail})
 	}
 }
 

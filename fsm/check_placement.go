@@ -23,7 +23,8 @@ func (s *state) checkPlacement(j *job, p *model.Placement, stops map[api.ID]bool
 		return 0, reason.RejectUnreleased.New()
 	}
 	task, known := s.handles[p.Task]
-	if !known || p.Slot >= current.count(task) || !current.job.Run.HasTurn() {
+	slotExists := known && p.Slot < current.count(task)
+	if !slotExists || !current.job.Run.HasTurn() {
 		return 0, reason.RejectSlotUnneeded.New()
 	}
 	if current.job.MayComplete(planned.job.Task(p.Task)) && s.completed(j, p.Version, task, p.Slot) {
@@ -65,8 +66,9 @@ func (s *state) checkSlot(j *job, task uint32, p *model.Placement, stops map[api
 	}
 	switch {
 	case holder.id == 0:
-		if old, ok := s.allocations.get(p.Replaces); ok &&
-			(old.job != j.handle || old.task != task || old.slot != p.Slot) {
+		old, ok := s.allocations.get(p.Replaces)
+		sameSlot := old.job == j.handle && old.task == task && old.slot == p.Slot
+		if ok && !sameSlot {
 			return reason.RejectOtherSlot.New()
 		}
 	case holder.id != p.Replaces:
@@ -113,7 +115,9 @@ func (s *state) checkFit(n nodeRow, p *model.Placement, j *api.Job, task *api.Ta
 
 func (s *state) checkPorts(node uint32, ports []api.PortBinding, task *api.Task) api.Reason {
 	for i, b := range ports {
-		if !isPort(b.Host) || b.To < 0 || b.To > 65535 || b.Count < 0 || b.Count > 65536-b.Host {
+		badTarget := b.To < 0 || b.To > 65535
+		badCount := b.Count < 0 || b.Count > 65536-b.Host
+		if !isPort(b.Host) || badTarget || badCount {
 			return reason.RejectBadPort.New(strconv.Quote(b.Label))
 		}
 		for port := range b.HostPorts() {

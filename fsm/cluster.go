@@ -58,8 +58,10 @@ func (b *RaiseEpoch) apply(s *state, _ string) Result {
 	s.doubtBackups()
 	for _, j := range s.jobs.all() {
 		current := j.current()
+		if current == nil {
+			continue
+		}
 		switch {
-		case current == nil:
 		case current.IsRun() && s.finished(j.name): // A new evaluation would hide why it has failed.
 			s.advanceRun(j)
 		case !current.Stopped || s.counters(j.handle).live > 0:

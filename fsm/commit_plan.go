@@ -58,7 +58,11 @@ func (s *state) commitJob(base uint64, p *model.JobPlan, r *Result) {
 		o = s.applyJobPlan(j, p, r)
 	}
 	r.Accepted += o.placed
-	if e := s.evaluations.get(p.Evaluation); e != nil && e.Status.Open() && e.Job == p.Job {
+	e := s.evaluations.get(p.Evaluation)
+	if e == nil || e.Job != p.Job {
+		return
+	}
+	if e.Status.Open() {
 		s.finishEvaluation(j, e, base, p, o)
 	}
 }
@@ -114,7 +118,10 @@ func (s *state) preempt(j *job, list []model.Preemption) (stopped int) {
 	var affected []string
 	for _, x := range list {
 		other := s.jobs.get(x.Job)
-		if other.current() == nil || other.current().Priority >= j.current().Priority || s.HoldOn(x.Job) != "" {
+		if other.current() == nil || other.current().Priority >= j.current().Priority {
+			continue
+		}
+		if s.HoldOn(x.Job) != "" {
 			continue
 		}
 		if s.stop(other, model.Stop{Allocation: x.Allocation, Reason: x.Reason}) {
@@ -137,9 +144,14 @@ func (s *state) preempt(j *job, list []model.Preemption) (stopped int) {
 // nothing to change.
 func (s *state) updateInPlace(j *job, id api.ID) bool {
 	old, ok := s.allocations.get(id)
+	if !ok || old.job != j.handle {
+		return false
+	}
 	current := &j.versions[0]
-	if !ok || old.job != j.handle || !old.live() || current.task(old.task) < 0 ||
-		uint64(old.version) == current.job.Version {
+	if !old.live() || current.task(old.task) < 0 {
+		return false
+	}
+	if uint64(old.version) == current.job.Version {
 		return false
 	}
 	a := old

@@ -52,8 +52,11 @@ func (t *tables) completesSlot(j *job, a *allocation, message api.Reason) bool {
 		return false
 	}
 	task := t.taskOf(a)
-	return j.current().Type.Completes() ||
-		(task != nil && j.current().MayComplete(task) && reason.Has(message, reason.Exit))
+	if j.current().Type.Completes() {
+		return true
+	}
+	mayComplete := task != nil && j.current().MayComplete(task)
+	return mayComplete && reason.Has(message, reason.Exit)
 }
 
 // reopenRestarted makes the completed slots that a service's new renewals select run again. They are in j's current
@@ -61,8 +64,11 @@ func (t *tables) completesSlot(j *job, a *allocation, message api.Reason) bool {
 func (s *state) reopenRestarted(j *job) {
 	v := &j.versions[0]
 	for i, t := range v.job.Tasks {
-		if !t.MayEnd() || !v.job.BeginsRenewal(t.Name) || v.lineages[i] == v.job.Version {
+		if !t.MayEnd() || !v.job.BeginsRenewal(t.Name) {
 			continue
+		}
+		if v.lineages[i] == v.job.Version {
+			continue // The task has a new lineage, so all of its slots run again anyway.
 		}
 		before := j.versions[1].job.Version
 		v.lineages[i] = v.job.Version

@@ -25,7 +25,8 @@ func (s *state) beginDeployment(j, before *api.Job, r registration) {
 		for i := range d.Tasks {
 			// An automatic revert restores a stable version, so it doesn't need canaries. Nor does a return to what is
 			// still running because a release step has held the update back.
-			if r.automatic || (before != nil && before.Held() && s.alreadyRuns(j, d.Tasks[i].Task)) {
+			heldBack := before != nil && before.Held()
+			if r.automatic || (heldBack && s.alreadyRuns(j, d.Tasks[i].Task)) {
 				d.Tasks[i].Canaries = 0
 			}
 		}
@@ -41,7 +42,10 @@ func (s *state) beginDeployment(j, before *api.Job, r registration) {
 func (s *state) alreadyRuns(j *api.Job, task string) (same bool) {
 	var compared *api.Task // Most instances have the same version, and the comparison is expensive.
 	s.eachOfJob(s.jobs.get(j.Name).handle, func(a allocation) bool {
-		if !a.wanted() || s.names[a.task] != task || s.taskOf(&a) == compared {
+		if !a.wanted() || s.names[a.task] != task {
+			return true
+		}
+		if s.taskOf(&a) == compared {
 			return true
 		}
 		compared = s.taskOf(&a)
@@ -111,9 +115,13 @@ func (b *AdvanceDeployments) apply(s *state, who string) Result {
 			continue
 		}
 		d := deployment.Apply(old, &b.Moves[i], s.deploymentInputs(old, who))
-		if d != nil && (b.Moves[i].To != model.StepRelease || s.startRelease(d, b.Moves[i].Task)) {
-			s.updateDeployment(d)
+		if d == nil {
+			continue
 		}
+		if b.Moves[i].To == model.StepRelease && !s.startRelease(d, b.Moves[i].Task) {
+			continue
+		}
+		s.updateDeployment(d)
 	}
 	return s.done()
 }
@@ -126,8 +134,10 @@ func (s *state) deploymentInputs(d *model.Deployment, who string) deployment.Inp
 		Current: current != nil && !current.Stopped && current.Version == d.Version,
 		Healthy: func(task string) (n int) {
 			s.eachOfJob(j.handle, func(a allocation) bool {
-				if s.names[a.task] == task && uint64(a.version) == d.Version && a.live() &&
-					a.desired == api.DesiredRun && a.proven() {
+				if s.names[a.task] != task || uint64(a.version) != d.Version {
+					return true
+				}
+				if a.wanted() && a.proven() {
 					n++
 				}
 				return true
@@ -148,14 +158,19 @@ func (s *state) updateDeployment(d *model.Deployment) {
 		s.revertFailed(d)
 	}
 	s.putDeployment(d)
-	switch {
-	case d.Status == api.DeploymentSuccessful && deployment.Proven(d):
-		stable := *row.current()
-		stable.Stable = true
-		s.replaceVersion(row, 0, &stable)
-	case d.Status == api.DeploymentSuccessful:
-	case d.Status != api.DeploymentReverted && (d.Status != old.Status || promoted(d) != promoted(old)) &&
-		!row.current().Stopped:
+	if d.Status == api.DeploymentSuccessful {
+		if deployment.Proven(d) {
+			stable := *row.current()
+			stable.Stable = true
+			s.replaceVersion(row, 0, &stable)
+		}
+		return
+	}
+	if d.Status == api.DeploymentReverted {
+		return
+	}
+	changed := d.Status != old.Status || promoted(d) != promoted(old)
+	if changed && !row.current().Stopped {
 		s.evaluate(row, api.CauseDeployment, "", nil)
 	}
 }

@@ -23,7 +23,10 @@ type claim struct {
 
 func newClaims() rowtree.Dense[claim] {
 	return rowtree.NewDense(func(a, b claim) bool {
-		return a.owner < b.owner || (a.owner == b.owner && a.index < b.index)
+		if a.owner != b.owner {
+			return a.owner < b.owner
+		}
+		return a.index < b.index
 	})
 }
 
@@ -256,8 +259,10 @@ func (s *state) restoreClaims(r *reader) {
 		}
 	}
 	last, _ := s.claims.Max()
-	if _, ok := s.allocations.get(owner); r.Err == nil &&
-		(!ok || owner <= last.owner || len(claims) == 0 || len(claims) > 1<<16) {
+	_, known := s.allocations.get(owner)
+	badOwner := !known || owner <= last.owner
+	badCount := len(claims) == 0 || len(claims) > 1<<16
+	if r.Err == nil && (badOwner || badCount) {
 		r.Fail("device claims for allocation %d are empty, out of order, or refer to an unknown allocation", owner)
 	}
 	for _, c := range claims {

@@ -106,7 +106,10 @@ func (s *state) cancelDrain(n *api.Node, r *api.CancelDrainRequest) (*api.Node, 
 // endRebootDrain makes a node eligible again if it was drained for a reboot and has rebooted since. Without a boot ID,
 // a restart of the agent counts. n is the new registration, which is changed in place.
 func (s *state) endRebootDrain(n, old *api.Node) {
-	if old.AwaitsReboot() && old.Incarnation != n.Incarnation && (n.BootID == "" || n.BootID != old.BootID) {
+	restarted := old.Incarnation != n.Incarnation
+	sameBoot := n.BootID != "" && n.BootID == old.BootID
+	rebooted := restarted && !sameBoot
+	if old.AwaitsReboot() && rebooted {
 		*n = *s.withEligibility(n, true, "")
 		n.Drain = nil
 		n.RebootedAt = s.time()
@@ -129,10 +132,11 @@ func nextDrainStage(n *api.Node, left remaining, now time.Time) *api.Node {
 		return nil
 	}
 	d := *n.Drain
+	overdue := !now.Before(d.Deadline)
 	switch {
-	case left.toDrain(&d) == 0 && (len(n.AwaitedRecords()) == 0 || !now.Before(d.Deadline)):
+	case left.toDrain(&d) == 0 && (len(n.AwaitedRecords()) == 0 || overdue):
 		d.Stage, d.EndedAt = api.DrainComplete, now
-	case d.Stage != api.DrainForced && !now.Before(d.Deadline):
+	case d.Stage != api.DrainForced && overdue:
 		d.Stage = api.DrainForced
 	case d.Stage == api.DrainMoving && left.others == 0:
 		d.Stage = api.DrainSystem

@@ -43,7 +43,10 @@ func (b *SetEdgeRecords) apply(s *state, _ string) Result {
 // recordEdgeAddresses accepts the addresses that an edge claims, once for each time that it gets the permission.
 func (s *state) recordEdgeAddresses(n *api.Node) {
 	old := s.trust.member(n.ID)
-	if old == nil || !old.Edge || old.EdgeAddresses.Recorded || !n.PublicEdge() {
+	if old == nil || !old.Edge {
+		return
+	}
+	if old.EdgeAddresses.Recorded || !n.PublicEdge() {
 		return
 	}
 	next := api.EdgeAddresses{Recorded: true, Current: n.PublicAddresses()}

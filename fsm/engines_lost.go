@@ -16,7 +16,10 @@ type EnginesLost struct{ Nodes []string }
 func (b *EnginesLost) apply(s *state, _ string) Result {
 	for _, id := range b.Nodes {
 		n, ok := s.nodes.get(id)
-		if !ok || n.node.Status == api.NodeDown || !n.node.EngineDown() || n.node.EngineLost() {
+		if !ok || n.node.Status == api.NodeDown {
+			continue
+		}
+		if !n.node.EngineDown() || n.node.EngineLost() {
 			continue
 		}
 		changed := *n.node
@@ -39,8 +42,10 @@ func (a *allocation) unknown() bool {
 
 // silent reports whether the allocation's engine is down, and its instance doesn't answer or is not running.
 func (a *allocation) silent() bool {
-	return a.failure == model.FailureEngine && a.live() &&
-		(a.phase != api.PhaseRunning || a.health == api.HealthUnhealthy)
+	if a.failure != model.FailureEngine || !a.live() {
+		return false
+	}
+	return a.phase != api.PhaseRunning || a.health == api.HealthUnhealthy
 }
 
 // stranded reports whether the allocation is silent, and its node's grace period is over. One that has run with a
@@ -50,7 +55,11 @@ func (t *tables) stranded(a *allocation) bool {
 		return false
 	}
 	n, _ := t.nodes.get(t.names[a.node])
-	return n.node.EngineLost() && !(a.wanted() && a.started != 0 && t.hasLocalVolume(a))
+	if !n.node.EngineLost() {
+		return false
+	}
+	waitsForEngine := a.wanted() && a.started != 0 && t.hasLocalVolume(a)
+	return !waitsForEngine
 }
 
 // hasLocalVolume reports whether the allocation's slot is bound to data that only its node has.

@@ -46,14 +46,22 @@ func newEvaluationTables() evaluationTables {
 	return evaluationTables{
 		rows: rowtree.NewDense(func(a, b evaluationRow) bool { return a.id < b.id }),
 		byJob: rowtree.NewDense(func(a, b evaluationKey) bool {
-			return a.job < b.job || (a.job == b.job && a.id < b.id)
+			if a.job != b.job {
+				return a.job < b.job
+			}
+			return a.id < b.id
 		}),
 		pending:    rowtree.NewDense(queuedLess),
 		blocked:    rowtree.NewDense(queuedLess),
 		progressed: rowtree.NewDense(queuedLess),
 		reserving:  rowtree.NewDense(queuedLess),
-		timers:     rowtree.NewDense(func(a, b timer) bool { return a.at < b.at || (a.at == b.at && a.id < b.id) }),
-		overLimit:  rowtree.NewDense(func(a, b uint32) bool { return a < b }),
+		timers: rowtree.NewDense(func(a, b timer) bool {
+			if a.at != b.at {
+				return a.at < b.at
+			}
+			return a.id < b.id
+		}),
+		overLimit: rowtree.NewDense(func(a, b uint32) bool { return a < b }),
 	}
 }
 
@@ -140,7 +148,10 @@ func (s *state) putEvaluation(j *job, old, e *api.Evaluation) {
 // schedule.
 func (t *tables) fullyStopped(j *job) bool {
 	current := j.current()
-	return current == nil || (current.Stopped && t.counters(j.handle).wanted == 0)
+	if current == nil {
+		return true
+	}
+	return current.Stopped && t.counters(j.handle).wanted == 0
 }
 
 // evaluateAfterEnd evaluates a job after one of its allocations terminates, unless the job already has an open
@@ -149,7 +160,10 @@ func (t *tables) fullyStopped(j *job) bool {
 func (s *state) evaluateAfterEnd(j *job, a allocation) {
 	done := a.desired == api.DesiredRun && a.phase == api.PhaseComplete && j.current().Type.Completes()
 	surplus := a.desired == api.DesiredStop && a.slot >= j.count(a.task)
-	if !done && !surplus && !s.fullyStopped(j) && s.counters(j.handle).open == 0 {
+	if done || surplus {
+		return
+	}
+	if !s.fullyStopped(j) && s.counters(j.handle).open == 0 {
 		s.evaluate(j, api.CauseAllocEnded, "", nil)
 	}
 }

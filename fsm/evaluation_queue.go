@@ -56,7 +56,8 @@ func (s *state) enqueue(e *api.Evaluation, progress uint64) {
 			s.evaluations.reserving.Set(queued{rank(e), 0, e.ID})
 		}
 	}
-	if e.Status.Open() && e.Status != api.EvalPending && e.SeenIndex < progress {
+	blockedOrWaiting := e.Status.Open() && e.Status != api.EvalPending
+	if blockedOrWaiting && e.SeenIndex < progress {
 		s.evaluations.progressed.Set(queued{rank(e), 0, e.ID})
 	}
 	if a := timerOf(e); a.id != 0 {

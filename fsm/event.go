@@ -139,23 +139,31 @@ func (s *state) emitStatus(old, a *allocation, message api.Reason) {
 		s.emit(e)
 	}
 	started := a.phase == api.PhaseRunning && old.phase != api.PhaseRunning && a.restarts == 0
-	switch {
-	case started:
+	if started {
 		s.emit(s.eventOf(model.EventStarted, a, ""))
-	case a.live():
+	} else if !a.live() {
+		s.emitEnded(a, message)
+	}
+	if a.health == old.health {
+		return
+	}
+	switch {
+	case a.health == api.HealthUnhealthy:
+		s.emit(s.eventOf(model.EventUnhealthy, a, message))
+	case a.health == api.HealthHealthy && !started:
+		s.emit(s.eventOf(model.EventHealthy, a, ""))
+	}
+}
+
+// emitEnded emits the event for an allocation that has become terminal.
+func (s *state) emitEnded(a *allocation, message api.Reason) {
+	switch {
 	case a.desired == api.DesiredStop:
 		s.emit(s.eventOf(model.EventTerminated, a, ""))
 	case a.phase == api.PhaseComplete:
 		s.emit(s.eventOf(model.EventCompleted, a, message))
 	default:
 		s.emit(s.eventOf(model.EventFailed, a, message))
-	}
-	switch {
-	case a.health == old.health:
-	case a.health == api.HealthUnhealthy:
-		s.emit(s.eventOf(model.EventUnhealthy, a, message))
-	case a.health == api.HealthHealthy && !started:
-		s.emit(s.eventOf(model.EventHealthy, a, ""))
 	}
 }
 
@@ -165,7 +173,8 @@ func endReason(a *allocation, message api.Reason) api.Reason {
 	if message != "" {
 		return message
 	}
-	if a.live() && a.exit == 0 && a.signal == 0 && a.failure != model.FailureExit {
+	exited := a.exit != 0 || a.signal != 0 || a.failure == model.FailureExit
+	if a.live() && !exited {
 		return reason.CauseUnseen.New() // A later report has overtaken that of a failed start.
 	}
 	return reason.Exit.New(int(a.exit), int(a.signal))
@@ -193,7 +202,8 @@ func (s *state) emitEvaluated(old, e *api.Evaluation) {
 // emitDeployment emits an event when a deployment starts or changes status. The first argument is the deployment's
 // previous state, or nil if it is new.
 func (s *state) emitDeployment(before, d *model.Deployment) {
-	if before != nil && before.Status == d.Status && promoted(before) == promoted(d) {
+	sameStatus := before != nil && before.Status == d.Status
+	if sameStatus && promoted(before) == promoted(d) {
 		return
 	}
 	change := model.DeploymentReplaced

@@ -137,11 +137,14 @@ func (b *RevokeRoles) apply(s *state, _ string) Result {
 		return !slices.Contains(b.Subjects, g.Subject) || !b.Selects(g) || g.Expired(s.time())
 	})
 	invitations := slices.DeleteFunc(s.tokens.Items(), func(t StoredToken) bool {
-		return !slices.Contains(b.Subjects, t.Subject()) || t.Offer == nil || !b.Selects(*t.Offer) ||
-			t.Expired(s.time())
+		if !slices.Contains(b.Subjects, t.Subject()) || t.Offer == nil {
+			return true
+		}
+		return !b.Selects(*t.Offer) || t.Expired(s.time())
 	})
 	// A person whose roles have expired, or whose tokens were kept, can still be removed.
-	removes := b.Role == "" && b.Namespace == "" && slices.ContainsFunc(b.Subjects, func(subject string) bool {
+	allRoles := b.Role == "" && b.Namespace == ""
+	removes := allRoles && slices.ContainsFunc(b.Subjects, func(subject string) bool {
 		tokens, nodeInvitations := s.credentialsOf(subject, b.KeepTokens)
 		return len(tokens)+len(nodeInvitations)+len(s.grantsOf(subject))+len(b.Held) > 0
 	})
@@ -187,7 +190,8 @@ func (s *state) credentialsOf(subject string, keepTokens bool) (tokens []StoredT
 		case api.TokenInvitation, api.TokenCode:
 			own = own || sponsored
 		case api.TokenBrowser:
-			own = own || (sponsored && t.Parent != "") // signed in with one of the person's service tokens
+			viaServiceToken := sponsored && t.Parent != "" // signed in with one of the person's service tokens
+			own = own || viaServiceToken
 		}
 		if own || (slices.Contains(t.Matched, subject) && !slices.ContainsFunc(t.Matched, s.hasRole)) {
 			tokens = append(tokens, t)

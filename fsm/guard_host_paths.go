@@ -17,14 +17,15 @@ func (c *comparison) loseHostPath(b api.VolumeBinding, l api.Loss) {
 	c.Losses = append(c.Losses, l)
 }
 
-// hostPaths is like mounts and imageVolumes.
+// hostPaths runs the checks of mounts and imageVolumes on the host paths that a job's slots are bound to.
 func (c *comparison) hostPaths(old, next *api.Job) {
 	for _, b := range c.before.hostBindingsOfJob(next.Name) {
 		if b.Unused {
 			continue
 		}
 		task := c.before.writerOfHostPath(next, b)
-		if task == nil && old != nil && next.Task(b.Task) == nil {
+		taskGone := old != nil && next.Task(b.Task) == nil
+		if task == nil && taskGone {
 			task = c.before.writerUnderOtherName(old, next, b)
 		}
 		c.imageVolume(b.AsVolume(), old, task)
@@ -36,9 +37,12 @@ func (c *comparison) hostPaths(old, next *api.Job) {
 // directory is then bound under both names, and the job has only one of them.
 func (t *tables) writerUnderOtherName(old, next *api.Job, b api.HostBinding) *api.Task {
 	for _, o := range t.hostBindingsOfJob(b.Job) {
-		same := o.Slot == b.Slot && o.NodeID == b.NodeID && o.Source == b.Source
-		if !same || (old.Task(o.Task) != nil && old.Task(b.Task) != nil) {
+		sameDirectory := o.Slot == b.Slot && o.NodeID == b.NodeID && o.Source == b.Source
+		if !sameDirectory {
 			continue
+		}
+		if old.Task(o.Task) != nil && old.Task(b.Task) != nil {
+			continue // The job has both names, so these are two tasks.
 		}
 		if task := t.writerOfHostPath(next, o); task != nil {
 			return task
@@ -51,8 +55,8 @@ func (t *tables) writerUnderOtherName(old, next *api.Job, b api.HostBinding) *ap
 func (c *comparison) hostSplits(next *api.Job) {
 	for _, task := range next.Tasks {
 		for _, p := range next.BoundHostPaths(task, nil) {
-			if runsSeveral(task) && !c.before.hasSeveralWriters(next.Name, task, p.Source) &&
-				c.before.keepsFiles(next.Name, p) {
+			becomesSeveral := runsSeveral(task) && !c.before.hasSeveralWriters(next.Name, task, p.Source)
+			if becomesSeveral && c.before.keepsFiles(next.Name, p) {
 				c.loseHostPath(api.VolumeBinding{Job: next.Name, Task: task.Name, Volume: p.Source},
 					api.Loss{Kind: api.LossSplit})
 			}
@@ -73,8 +77,11 @@ func (c *comparison) renamedHostPaths(j *api.Job, submission *RegisterJobs) {
 		return
 	}
 	for _, b := range c.before.AllHostBindings() {
+		if b.Unused || !submission.cameFrom(j, b.AsVolume()) {
+			continue
+		}
 		writes := func(t *api.Task) bool { return len(j.HostBindingsOf(t, []api.HostBinding{b})) > 0 }
-		if !b.Unused && submission.cameFrom(j, b.AsVolume()) && slices.ContainsFunc(j.Tasks, writes) {
+		if slices.ContainsFunc(j.Tasks, writes) {
 			c.loseHostPath(b.AsVolume(), api.Loss{Kind: api.LossRenamed})
 		}
 	}
@@ -85,14 +92,18 @@ func runsSeveral(t *api.Task) bool {
 	return highestCount(t) > 1 || t.Update.Canary > 0 || t.Update.Order == api.OrderStartFirst
 }
 
-// hasSeveralWriters reports whether a task has already been allowed that, perhaps under another name.
+// hasSeveralWriters reports whether several instances of a task were already allowed to write to a host path. The task
+// may have had another name then.
 func (t *tables) hasSeveralWriters(job string, task *api.Task, source string) bool {
 	was := writerOf(cmp.Or(t.currentJob(job), &api.Job{}), api.VolumeBinding{Task: task.Name, Volume: source})
 	if was != nil && runsSeveral(was) && len(was.UseOf(source).Mounts) > 0 {
 		return true
 	}
+	if was != nil && was.Count != 0 {
+		return false
+	}
 	return slices.ContainsFunc(t.hostBindingsOfJob(job), func(b api.HostBinding) bool {
-		return b.Slot > 0 && b.Source == source && (was == nil || was.Count == 0)
+		return b.Slot > 0 && b.Source == source
 	})
 }
 
@@ -106,7 +117,8 @@ func (c *comparison) hostReleases() {
 		c.loseHostPath(b.AsVolume(), api.Loss{Kind: api.LossReleased})
 		// A removal must be able to revoke a machine that is still on.
 		_, remains := c.after.nodes.get(b.NodeID)
-		if remains && !c.before.controls(b.NodeID) && !asked[b.NodeID] {
+		outOfReach := remains && !c.before.controls(b.NodeID)
+		if outOfReach && !asked[b.NodeID] {
 			asked[b.NodeID] = true
 			c.loseHostPath(b.AsVolume(), api.Loss{Kind: api.LossSecondWriter, Name: b.NodeName})
 		}

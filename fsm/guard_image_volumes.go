@@ -86,8 +86,11 @@ func newVolumeNear(was, is *api.Task, source string) string {
 	for _, path := range gained {
 		kept := slices.ContainsFunc(was.LastingMounts(),
 			func(r api.VolumeRequest) bool { return r.Destination == path })
+		if kept || slices.Contains(was.ImageVolumes, path) {
+			continue
+		}
 		near := func(r api.VolumeRequest) bool { return r.Source == source && r.NestsWith(path) }
-		if !kept && !slices.Contains(was.ImageVolumes, path) && slices.ContainsFunc(is.LastingMounts(), near) {
+		if slices.ContainsFunc(is.LastingMounts(), near) {
 			return path
 		}
 	}

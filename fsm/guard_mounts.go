@@ -15,8 +15,10 @@ func (c *comparison) mounts(old, next *api.Job) {
 		m := c.before.mountOf(next, bound)
 		retyped := bound[0].Label.Kind != api.VolumeOffered && bound[0].Label.Kind != next.OwnVolumeKind()
 		for _, b := range bound {
+			if b.Use.Unused || b.Borrowed || c.before.isHelper(b, old, m) {
+				continue
+			}
 			switch {
-			case b.Use.Unused || b.Borrowed || c.before.isHelper(b, old, m):
 			case len(m.tasks) == 0 && retyped:
 				c.hide(b, api.Loss{Kind: api.LossRetyped})
 			case len(m.tasks) == 0:
@@ -35,11 +37,15 @@ func (c *comparison) mounts(old, next *api.Job) {
 // isHelper reports whether a binding's task only reads the volume, or is removed, while another goes on writing to it.
 // The binding of that one then guards the data. old may be nil.
 func (t *tables) isHelper(b api.VolumeBinding, old *api.Job, m mount) bool {
-	writesOn := func(o api.VolumeBinding) bool {
+	keepsWriting := func(o api.VolumeBinding) bool {
 		task := m.job.Task(o.Task)
-		return o.Job == b.Job && o.Task != b.Task && !o.Use.Unused && task != nil && task.Writes(b.Volume)
+		otherTask := o.Job == b.Job && o.Task != b.Task
+		if !otherTask || o.Use.Unused {
+			return false
+		}
+		return task != nil && task.Writes(b.Volume)
 	}
-	if !slices.ContainsFunc(t.volumes.on(b.NodeID, b.Volume), writesOn) {
+	if !slices.ContainsFunc(t.volumes.on(b.NodeID, b.Volume), keepsWriting) {
 		return false
 	}
 	old = cmp.Or(old.ForSlot(b.Label.Slot), &api.Job{})
@@ -52,7 +58,8 @@ func (t *tables) isHelper(b api.VolumeBinding, old *api.Job, m mount) bool {
 			return slices.Contains(task.MountPoints(), was.Path)
 		})
 	}
-	return m.job.Task(b.Task) == nil && len(m.tasks) == 0 && !slices.ContainsFunc(m.job.Tasks, takesItsPlace)
+	removed := m.job.Task(b.Task) == nil && len(m.tasks) == 0
+	return removed && !slices.ContainsFunc(m.job.Tasks, takesItsPlace)
 }
 
 // paths compares a copy that is still mounted with the use that its binding remembers.
@@ -61,13 +68,13 @@ func (c *comparison) paths(b api.VolumeBinding, m mount) {
 		return slices.ContainsFunc(m.seen, func(is api.VolumeMount) bool { return is.Shows(path, subpath) })
 	}
 	for _, was := range b.Use.Mounts {
-		switch {
-		case was.Path == "" || shows(was.Path, was.Subpath): // A program without a container is told the path.
-		case slices.ContainsFunc(m.seen, func(is api.VolumeMount) bool { return is.Path == was.Path }):
-			c.hide(b, api.Loss{Kind: api.LossSubpath, Path: was.Path})
-			continue
-		default:
-			c.hide(b, api.Loss{Kind: api.LossRemounted, Path: was.Path})
+		// A program without a container has no mount point. It is told the path.
+		if was.Path != "" && !shows(was.Path, was.Subpath) {
+			kind := api.LossRemounted
+			if slices.ContainsFunc(m.seen, func(is api.VolumeMount) bool { return is.Path == was.Path }) {
+				kind = api.LossSubpath
+			}
+			c.hide(b, api.Loss{Kind: kind, Path: was.Path})
 			continue
 		}
 		for _, is := range m.seen {
@@ -103,13 +110,14 @@ func (c *comparison) parts(b api.VolumeBinding, old *api.Job, m mount) {
 	}
 }
 
-// hide completes and adds a loss of a binding's copy, unless that is empty or has this loss already.
+// hide fills in l for a binding's copy, and adds it to the losses. It skips duplicates, and copies without data.
 func (c *comparison) hide(b api.VolumeBinding, l api.Loss) {
-	named := slices.ContainsFunc(c.Losses, func(o api.Loss) bool {
-		same := o.Kind == l.Kind || (o.Kind == api.LossImageVolume && l.Kind == api.LossCovered)
-		return same && o.Path == l.Path && o.Name == b.Volume && o.Data.NodeID == b.NodeID
+	duplicate := slices.ContainsFunc(c.Losses, func(o api.Loss) bool {
+		sameKind := o.Kind == l.Kind || (o.Kind == api.LossImageVolume && l.Kind == api.LossCovered)
+		sameCopy := o.Name == b.Volume && o.Data.NodeID == b.NodeID
+		return sameKind && sameCopy && o.Path == l.Path
 	})
-	if named {
+	if duplicate {
 		return
 	}
 	if b.Label.Kind == api.VolumeHostPath {
@@ -118,7 +126,8 @@ func (c *comparison) hide(b api.VolumeBinding, l api.Loss) {
 		}
 		return
 	}
-	if matters := c.before.mayHoldData(b) || (b.Use.BackedUp && c.before.hadFiles(b)); !matters {
+	matters := c.before.mayHoldData(b) || (b.Use.BackedUp && c.before.hadFiles(b))
+	if !matters {
 		return
 	}
 	l.Name = b.Volume
@@ -134,7 +143,11 @@ func (c *comparison) hide(b api.VolumeBinding, l api.Loss) {
 // hadFiles reports whether a binding's copy has ever had files. If it is empty now, only its backups have them.
 func (t *tables) hadFiles(b api.VolumeBinding) bool {
 	n, ok := t.nodes.get(b.NodeID)
-	return ok && n.node.Volume(b.Volume) != nil && n.node.Volume(b.Volume).Filled
+	if !ok {
+		return false
+	}
+	v := n.node.Volume(b.Volume)
+	return v != nil && v.Filled
 }
 
 // gives reports whether the job itself has the content that is mounted at a path.
@@ -145,11 +158,15 @@ func (m mount) gives(path string) bool {
 	})
 }
 
-// isSpare reports whether a count may leave a copy out: others have its data, or it is a directory of the node.
+// isSpare reports whether scaling down may leave a copy unused without consent. That is so if the job marks the volume
+// as replicated or per-instance, or if it is a directory of the node that allows several writers.
 func (t *tables) isSpare(b api.VolumeBinding, m mount) bool {
 	spare := func(r api.VolumeRequest) bool {
+		if r.Source != b.Volume {
+			return false
+		}
 		ofNode := r.Access == api.AccessMultiWriter && t.onHost(b.NodeID, b.Volume)
-		return r.Source == b.Volume && (r.Replicated || r.PerInstance || ofNode)
+		return r.Replicated || r.PerInstance || ofNode
 	}
 	return slices.ContainsFunc(m.tasks, func(task *api.Task) bool { return slices.ContainsFunc(task.Volumes, spare) })
 }

@@ -11,7 +11,11 @@ import (
 // passwords finds the secrets that have a new value while data may depend on the old one.
 func (c *comparison) passwords() {
 	c.after.secrets.Scan(func(next *Secret) bool {
-		if old, known := c.before.secrets.Get(next); known && old.Last != next.Last && len(next.Versions) > 0 {
+		old, known := c.before.secrets.Get(next)
+		if !known {
+			return true
+		}
+		if old.Last != next.Last && len(next.Versions) > 0 {
 			for _, j := range c.before.jobs.all() {
 				c.password(j.current(), old, next)
 			}
@@ -38,7 +42,8 @@ func (c *comparison) password(j *api.Job, old, next *Secret) {
 // passwordWithoutJob finds the data of a purged job, and that which waits for its new owner after a handover.
 func (c *comparison) passwordWithoutJob(secret string) {
 	for _, b := range c.before.AllVolumeBindings() {
-		if !b.Use.Unused && slices.Contains(b.Use.Passwords, secret) && !c.before.isJob(b.Job) {
+		usesPassword := !b.Use.Unused && slices.Contains(b.Use.Passwords, secret)
+		if usesPassword && !c.before.isJob(b.Job) {
 			c.Losses = append(c.Losses, api.Loss{Kind: api.LossPassword, Name: api.PasswordConsent(b.Job),
 				Secret: secret, Data: api.VolumeData{Job: b.Job, Instance: b.Instance(), NodeName: b.NodeName}})
 		}

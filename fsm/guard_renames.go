@@ -34,7 +34,8 @@ func (t *tables) neighboringData(j *api.Job) (all []api.VolumeBinding) {
 
 func (t *tables) takesPlaceOf(j *api.Job, r *api.VolumeRequest, b api.VolumeBinding) bool {
 	shared := r.Source == b.Volume && r.Access == api.AccessMultiWriter
-	if b.Job != b.Label.Owner || b.Use.Unused || shared {
+	ownerUsesIt := b.Job == b.Label.Owner && !b.Use.Unused
+	if !ownerUsesIt || shared {
 		return false
 	}
 	if b.Label.Source == r.AsDeclared() {
@@ -44,7 +45,9 @@ func (t *tables) takesPlaceOf(j *api.Job, r *api.VolumeRequest, b api.VolumeBind
 	samePath := func(m api.VolumeMount) bool { return m.Path != "" && m.Path == r.Destination }
 	isNew := t.currentJob(j.Name) == nil && len(t.volumes.ofJob(j.Name, r.Source)) == 0
 	owner := t.currentJob(b.Job)
-	leavesNow := (j.File != "" && j.File == b.Use.File) || (owner != nil && !owner.Stopped)
+	sameFile := j.File != "" && j.File == b.Use.File
+	ownerRuns := owner != nil && !owner.Stopped
+	leavesNow := sameFile || ownerRuns
 	return isNew && leavesNow && slices.ContainsFunc(b.Use.Mounts, samePath)
 }
 

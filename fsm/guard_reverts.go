@@ -51,7 +51,11 @@ func (c *comparison) reverts(changes []WatchKey, v *Verdict) {
 		case TableDeployments:
 			// What stands in the way of a revert may be gone in a moment, and any job of the run may have data.
 			d := c.after.deployments.Newest(k.Key)
-			if d != nil && (d.Status == api.DeploymentFailed || (d.Automatic && d.CreateIndex == c.after.index)) {
+			if d == nil {
+				continue
+			}
+			justReverted := d.Automatic && d.CreateIndex == c.after.index
+			if d.Status == api.DeploymentFailed || justReverted {
 				c.concernsData = true
 			}
 		case TableJobs:

@@ -23,7 +23,8 @@ func (c *comparison) lose(kind api.LossKind, node, volume string) *api.Loss {
 func (t *tables) nodesWith(volume string) (nodes []*api.Node) {
 	t.nodes.rows.Scan(func(n nodeRow) bool {
 		v := n.node.Volume(volume)
-		if v != nil && !v.System && !slices.Contains(n.node.SpareCopies, volume) {
+		hasOwnCopy := v != nil && !v.System
+		if hasOwnCopy && !slices.Contains(n.node.SpareCopies, volume) {
 			nodes = append(nodes, n.node)
 		}
 		return true
@@ -51,13 +52,17 @@ func (t *tables) guardedCopies(job string) [][]api.VolumeBinding {
 // single writer. The job may be nil.
 func (t *tables) unboundCopies(j *api.Job) (copies [][]api.VolumeBinding) {
 	for task, r := range j.WrittenVolumes() {
-		if !j.Type.EveryNode() || (!r.Own() && r.Access != api.AccessSingleWriter) {
+		guarded := r.Own() || r.Access == api.AccessSingleWriter
+		if !j.Type.EveryNode() || !guarded {
 			continue
 		}
 		use := task.UseOf(r.Source)
 		use.File, use.Set = j.File, j.Set
 		for _, n := range t.nodesWith(r.Source) {
-			if t.volumes.unbound(n.ID, r.Source) && (r.Own() || n.LacksVolume(j, r) == "") {
+			if !t.volumes.unbound(n.ID, r.Source) {
+				continue
+			}
+			if r.Own() || n.LacksVolume(j, r) == "" {
 				copies = append(copies, []api.VolumeBinding{{Job: j.Name, Task: task.Name, Volume: r.Source,
 					Label: r.Label(j), NodeID: n.ID, State: api.CopyCurrent, Use: use}})
 			}
@@ -69,7 +74,8 @@ func (t *tables) unboundCopies(j *api.Job) (copies [][]api.VolumeBinding) {
 // mayHoldData reports false only if a binding's volume is known to be empty, and to stay so.
 func (t *tables) mayHoldData(b api.VolumeBinding) bool {
 	n, ok := t.nodes.get(b.NodeID)
-	if !ok || n.node.Status != api.NodeReady || b.State == api.CopyMissing {
+	nodeReady := ok && n.node.Status == api.NodeReady
+	if !nodeReady || b.State == api.CopyMissing {
 		return true
 	}
 	v := n.node.Volume(b.Volume)
@@ -81,26 +87,33 @@ func (t *tables) mayHoldData(b api.VolumeBinding) bool {
 	}
 	// The node takes a few seconds to notice the first file, and a starting instance may write it at any moment.
 	return slices.ContainsFunc(t.liveAllocations(n.handle), func(a allocation) bool {
-		starting := a.wanted() && a.health == api.HealthUnknown && a.failure == model.FailureNone && a.restarts == 0
-		return (starting || a.health == api.HealthHealthy) && t.taskOf(&a).Uses(b.Volume)
+		neverFailed := a.failure == model.FailureNone && a.restarts == 0
+		starting := a.wanted() && a.health == api.HealthUnknown && neverFailed
+		mayWrite := starting || a.health == api.HealthHealthy
+		return mayWrite && t.taskOf(&a).Uses(b.Volume)
 	})
 }
 
 // splits finds the sources under which the next version of a job would write to more volumes than before.
 func (c *comparison) splits(old, next *api.Job) {
 	for task, r := range next.WrittenVolumes() {
-		if highestCount(task) < 2 || r.Replicated || r.PerInstance || next.Type.EveryNode() {
+		if highestCount(task) < 2 || next.Type.EveryNode() {
 			continue
 		}
+		if r.Replicated || r.PerInstance {
+			continue // The job asks for separate volumes.
+		}
 		kind, volumes := api.LossSplit, highestCount(task)
-		switch nodes := c.before.nodesWith(r.Source); {
-		case r.ForEachSlot():
-		case r.Kind != api.VolumeOffered || len(nodes) == 0:
-			continue
-		case r.Access == api.AccessMultiWriter:
-			// A directory that several nodes offer, such as one for logs, may be meant to be separate on each. The user
-			// is asked about that once, and not again for each further instance.
-			kind, volumes = api.LossScattered, min(len(nodes), 2)
+		if !r.ForEachSlot() {
+			nodes := c.before.nodesWith(r.Source)
+			if r.Kind != api.VolumeOffered || len(nodes) == 0 {
+				continue
+			}
+			if r.Access == api.AccessMultiWriter {
+				// A directory that several nodes offer, such as one for logs, may be meant to be separate on each. The
+				// user is asked about that once, and not again for each further instance.
+				kind, volumes = api.LossScattered, min(len(nodes), 2)
+			}
 		}
 		if volumes > c.before.volumesInUse(old, next.Name, r) {
 			c.Losses = append(c.Losses,
@@ -113,7 +126,10 @@ func (c *comparison) splits(old, next *api.Job) {
 func (t *tables) volumesInUse(old *api.Job, job string, r *api.VolumeRequest) int {
 	used := map[string]bool{}
 	for _, b := range t.volumes.ofJob(job, "") {
-		if !b.Use.Unused && (b.Volume == r.Source || b.Label.Source == r.AsDeclared()) {
+		if b.Use.Unused {
+			continue
+		}
+		if b.Volume == r.Source || b.Label.Source == r.AsDeclared() {
 			used[b.VolumeID] = true
 		}
 	}
@@ -129,7 +145,10 @@ func (t *tables) volumesInUse(old *api.Job, job string, r *api.VolumeRequest) in
 // owners finds the volumes that a job takes for its own although they are another's.
 func (c *comparison) owners(next *api.Job) {
 	for _, r := range next.WrittenVolumes() {
-		if v := c.before.OwnVolume(r.Source); r.Kind == api.VolumeOwn && v.ID != "" && v.Owner != next.Name {
+		if r.Kind != api.VolumeOwn {
+			continue
+		}
+		if v := c.before.OwnVolume(r.Source); v.ID != "" && v.Owner != next.Name {
 			c.Losses = append(c.Losses, api.Loss{Kind: api.LossHandedOver, Job: next.Name,
 				Data: api.VolumeData{Job: api.ShortName(v.Owner), Volume: v.Name}})
 		}
@@ -140,7 +159,9 @@ func (c *comparison) owners(next *api.Job) {
 func (c *comparison) endedLogs(b api.VolumeBinding, m mount) {
 	row, _ := c.before.BackedUpVolume(VolumeCopy{VolumeKey{b.NodeID, b.Volume}, b.Copy})
 	worked := slices.ContainsFunc(row.Stores, func(s VolumeStore) bool { return s.Log.Slot })
-	if worked && b.Use.Continuous && m.backedUp && !m.continuous {
+	wasContinuous := worked && b.Use.Continuous
+	becomesOrdinary := m.backedUp && !m.continuous
+	if wasContinuous && becomesOrdinary {
 		c.hide(b, api.Loss{Kind: api.LossContinuous})
 	}
 }
@@ -158,8 +179,11 @@ func highestCount(t *api.Task) int {
 func (c *comparison) releases() {
 	for _, v := range c.before.Volumes() {
 		b, had := v.Locate(api.VolumeBinding{})
+		if !had || v.Kind == api.VolumePerNode {
+			continue
+		}
 		home := new(c.after.volumes.get(refOf(&v))).Home()
-		if !had || v.Kind == api.VolumePerNode || (home != nil && (home.ID != "" || b.Copy == "")) {
+		if home != nil && (home.ID != "" || b.Copy == "") {
 			continue
 		}
 		_, known := c.before.nodes.get(b.NodeID)
@@ -186,7 +210,8 @@ func (c *comparison) restores() {
 		c.strays(m)
 		c.absentWriters(m.From, name)
 		for _, node := range slices.Compact([]string{m.From, m.To}) {
-			if node == "" || (node == m.To && m.Backup.Source == api.FromVolume) {
+			isSource := node == m.To && m.Backup.Source == api.FromVolume
+			if node == "" || isSource {
 				continue
 			}
 			away := node != m.To && (m.Backup.Off || !c.before.controls(node))
@@ -205,7 +230,8 @@ func (c *comparison) restores() {
 // has a volume. It may have moved to one of them.
 func (c *comparison) absentWriters(node, name string) {
 	v := c.before.VolumeAt(node, name)
-	if v.On(node, api.CopyMissing) == nil || !c.before.controls(node) || c.deleted {
+	vanished := v.On(node, api.CopyMissing) != nil && c.before.controls(node)
+	if !vanished || c.deleted {
 		return
 	}
 	for _, n := range c.before.nodes.rows.Items() {
@@ -219,7 +245,8 @@ func (c *comparison) absentWriters(node, name string) {
 func (c *comparison) strays(m *api.VolumeMove) {
 	name := m.Volume.Name
 	for _, held := range c.after.filling(m.To, name).Copies {
-		if held.State != api.CopyConflicting || held.NodeID == m.From || held.NodeID == m.To {
+		inRestore := held.NodeID == m.From || held.NodeID == m.To
+		if held.State != api.CopyConflicting || inRestore {
 			continue
 		}
 		if n, _ := c.before.nodes.get(held.NodeID); !n.node.Volume(name).Empty {
@@ -233,10 +260,15 @@ func (c *comparison) strays(m *api.VolumeMove) {
 func (c *comparison) removal(n *api.Node) {
 	for _, v := range n.Volumes {
 		bound := c.before.volumes.on(n.ID, v.Name)
-		switch _, state := c.before.VolumeOfCopy(n.ID, v.Name, v.ID); {
-		case n.Status != api.NodeReady && (v.Replaced || state == api.CopyReplaced):
+		_, state := c.before.VolumeOfCopy(n.ID, v.Name, v.ID)
+		replaced := v.Replaced || state == api.CopyReplaced
+		if replaced && n.Status != api.NodeReady {
+			continue
+		}
+		managed := v.Made != nil || state != ""
+		switch {
 		case len(bound) > 0 && c.before.mayHoldData(bound[0]),
-			!v.Empty && (v.Made != nil || state != "" || c.before.awaited(n, v)):
+			!v.Empty && (managed || c.before.awaited(n, v)):
 			c.lose(api.LossNodeRemoved, n.ID, v.Name)
 		}
 	}
@@ -273,12 +305,13 @@ func (t *tables) awaited(n *api.Node, v api.NodeVolume) bool {
 func (c *comparison) deletion(d *DeleteVolume) {
 	n, _ := c.before.nodes.get(d.Node)
 	v := n.node.Volume(d.Volume)
-	if d.Trashed == "" && !d.NoUndo && v != nil && v.Empty &&
-		!slices.ContainsFunc(c.before.volumes.on(d.Node, d.Volume), c.before.mayHoldData) {
+	permanent := d.NoUndo || d.Trashed != ""
+	empty := v != nil && v.Empty
+	if !permanent && empty && !slices.ContainsFunc(c.before.volumes.on(d.Node, d.Volume), c.before.mayHoldData) {
 		return
 	}
 	l := c.lose(api.LossDeleted, d.Node, d.Volume)
-	l.Permanent, l.Data.Lost = d.NoUndo || d.Trashed != "", false
+	l.Permanent, l.Data.Lost = permanent, false
 	if i := slices.IndexFunc(n.node.Trash, func(t api.TrashedCopy) bool { return t.ID == d.Trashed }); i >= 0 {
 		l.Data.Size = n.node.Trash[i].Size
 	}

@@ -213,8 +213,11 @@ func (s *Snapshot) volumeDifferences() (found []api.VolumeDifference) {
 	}
 	for n := range s.Nodes() {
 		for _, v := range n.Volumes {
-			hasData := (v.Made != nil || v.Label.Owner != "") && !v.Empty
-			if hasData && !n.Restored && !bound[VolumeKey{n.ID, v.Name}] {
+			managed := v.Made != nil || v.Label.Owner != ""
+			if !managed || v.Empty {
+				continue
+			}
+			if !n.Restored && !bound[VolumeKey{n.ID, v.Name}] {
 				found = append(found,
 					api.VolumeDifference{Kind: api.DifferenceUnbound, Volume: v.Name, NodeName: n.Name})
 			}

@@ -56,7 +56,10 @@ func (t *tables) findPossible(prefix string, exists func(api.ID) bool) []api.ID 
 			}
 			text = prefix[:8-open] + text
 			id, ok := t.text.Parse(text)
-			if ok && strings.HasPrefix(text, prefix) && exists(id) {
+			if !ok || !strings.HasPrefix(text, prefix) {
+				continue
+			}
+			if exists(id) {
 				out = append(out, id)
 			}
 		}

@@ -121,7 +121,8 @@ func (s *state) restoreImage(r *reader) {
 	if r.Err != nil {
 		return
 	}
-	if _, twice := s.images.Set(i); twice || api.CheckNamespace(i.Namespace) != nil || i.Check() != nil {
+	_, twice := s.images.Set(i)
+	if twice || api.CheckNamespace(i.Namespace) != nil || i.Check() != nil {
 		r.Fail("image %.80q is invalid", i.Digest())
 	}
 }

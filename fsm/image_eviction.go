@@ -11,7 +11,10 @@ import (
 // current one, those that still run, the stable version before it, and tagged ones. A finished child job has none.
 func (t *tables) EssentialVersions(name string) map[uint64]bool {
 	j := t.jobs.get(name)
-	if j.current() == nil || (j.current().Parent != "" && t.finished(name)) {
+	if j.current() == nil {
+		return nil
+	}
+	if j.current().Parent != "" && t.finished(name) {
 		return nil
 	}
 	essential := map[uint64]bool{j.current().Version: true}
@@ -52,8 +55,12 @@ func (t *tables) SpareImages(now time.Time) []*api.Image {
 		}
 	}
 	spare := slices.DeleteFunc(t.images.Items(), func(i *api.Image) bool {
-		return essential[KeyOf(i)] || (len(i.Tags) > 0 && used[KeyOf(i)].IsZero()) ||
-			(i.PushedAt.After(submitted[i.Namespace]) && now.Sub(i.PushedAt) < untaggedImageGrace)
+		if essential[KeyOf(i)] {
+			return true
+		}
+		taggedAndUnused := len(i.Tags) > 0 && used[KeyOf(i)].IsZero()
+		justPushed := i.PushedAt.After(submitted[i.Namespace]) && now.Sub(i.PushedAt) < untaggedImageGrace
+		return taggedAndUnused || justPushed
 	})
 	slices.SortStableFunc(spare, func(a, b *api.Image) int {
 		return api.Latest(used[KeyOf(a)], a.PushedAt).Compare(api.Latest(used[KeyOf(b)], b.PushedAt))

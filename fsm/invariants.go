@@ -69,7 +69,9 @@ func (c *checker) devices() {
 	c.s.claims.Scan(func(d claim) bool {
 		_, ok := c.s.allocations.get(d.owner)
 		c.that(ok, "device claim refers to unknown allocation %d", d.owner)
-		follows := (d.owner == last.owner && d.index == last.index+1) || (d.owner != last.owner && d.index == 0)
+		next := d.owner == last.owner && d.index == last.index+1
+		first := d.owner != last.owner && d.index == 0
+		follows := next || first
 		c.that(follows, "claim %d for allocation %d is out of order", d.index, d.owner)
 		c.that(d.share > 0 && d.share <= api.WholeDevice, "allocation %d claims %d thousandths of a device", d.owner,
 			d.share)
@@ -101,7 +103,11 @@ func (c *checker) runs() {
 	launches, indexed := c.s.Launches(), 0
 	for _, parent := range launches.Parents(0) {
 		indexed += launches.Count(parent, launch.Queued, launch.Active, launch.Finished)
-		if j := c.s.Job(parent); j != nil && !j.Stopped && launches.First(parent, launch.Queued) != "" {
+		j := c.s.Job(parent)
+		if j == nil || j.Stopped {
+			continue
+		}
+		if launches.First(parent, launch.Queued) != "" {
 			c.that(launches.MustQueue(j), "job %q has a queued run and a free turn", parent)
 		}
 	}
@@ -270,8 +276,10 @@ func (c *checker) allocation(a *allocation) {
 	n, ok := c.s.nodes.get(c.s.names[a.node])
 	c.that(ok && n.handle == a.node, "allocation %d is on node %q, but that node does not exist", a.id,
 		c.s.names[a.node])
-	c.that(!ok || n.node.Status != api.NodeDown || !a.live() || (n.node.Disconnected() && a.desired == api.DesiredRun),
-		"allocation %d is live, but node %s is down", a.id, n.id)
+	if ok && n.node.Status == api.NodeDown {
+		kept := n.node.Disconnected() && a.desired == api.DesiredRun
+		c.that(!a.live() || kept, "allocation %d is live, but node %s is down", a.id, n.id)
+	}
 	c.that(n.touched >= a.modify,
 		"node %s was last modified at index %d, but its allocation %d was modified at index %d", n.id,
 		n.touched, a.id, a.modify)
@@ -320,10 +328,11 @@ func (c *checker) slots() {
 		}
 	}
 	c.s.allocations.bySlot.Scan(func(k slotKey) bool {
-		if k.job != slot.job || k.task != slot.task || k.slot != slot.slot {
+		if !k.sameSlot(slot) {
 			leave()
-			slot, holder, ended, third, node = slotKey{job: k.job, task: k.task, slot: k.slot}, allocation{}, 0, false,
-				0
+			slot = slotKey{job: k.job, task: k.task, slot: k.slot}
+			holder = allocation{}
+			ended, third, node = 0, false, 0
 		}
 		a, ok := c.s.allocations.get(k.id)
 		c.that(ok, "the slot index contains allocation %d, which does not exist", k.id)
@@ -534,10 +543,11 @@ func (c *checker) deployments() {
 		c.that(!d.Status.Active() || (c.s.Deployment(d.Job) == d && !j.Stopped),
 			"deployment %d for job %q is %s, but version %d is not the current version",
 			d.ID, d.Job, d.Status, d.Version)
-		c.that(d.Status != api.DeploymentSuccessful || !deployment.Proven(d) ||
-			c.s.JobVersion(d.Job, d.Version) == nil ||
-			c.s.JobVersion(d.Job, d.Version).Stable,
-			"deployment %d for job %q succeeded, but version %d is not stable", d.ID, d.Job, d.Version)
+		if d.Status == api.DeploymentSuccessful && deployment.Proven(d) {
+			v := c.s.JobVersion(d.Job, d.Version)
+			c.that(v == nil || v.Stable,
+				"deployment %d for job %q succeeded, but version %d is not stable", d.ID, d.Job, d.Version)
+		}
 		c.that(of[d.Job] <= model.KeptDeployments, "job %q has too many deployments: %d", d.Job, of[d.Job])
 		return true
 	})
@@ -563,7 +573,8 @@ func (c *checker) timelines() {
 	c.s.timeline.Scan(func(number uint64, m *model.TimelineEntry) bool {
 		c.that(c.s.jobs.get(m.Job).current() != nil, "timeline entry %d refers to unknown job %q", number,
 			m.Job)
-		c.that(m.Type.InTimeline() && m.Count > 0 && m.Since <= m.At && m.At <= c.s.now && m.Index <= c.s.index,
+		inPast := m.Since <= m.At && m.At <= c.s.now && m.Index <= c.s.index
+		c.that(m.Type.InTimeline() && m.Count > 0 && inPast,
 			"timeline entry %d for job %q is invalid: type %v, count %d, time range %d to %d",
 			number, m.Job, m.Type, m.Count,
 			m.Since, m.At)

@@ -50,17 +50,19 @@ func counted(j *job, a allocation) (counts, occupies bool) {
 	if a.live() {
 		return true, occupies
 	}
-	counts = a.desired == api.DesiredRun && occupies
+	if a.desired != api.DesiredRun || !occupies {
+		return false, false
+	}
 	if a.phase == api.PhaseLost && j.everyNode() {
-		counts = false // a system job does not replace a lost instance while the node is down
+		return false, false // a system job does not replace a lost instance while the node is down
 	}
-	if a.phase == api.PhaseComplete && counts && j.current().Type == api.JobService {
-		counts = false // The slot is not done, so it waits for another instance.
+	if a.phase == api.PhaseComplete && j.current().Type == api.JobService {
+		return false, false // The slot is not done, so it waits for another instance.
 	}
-	if counts && j.current().Type == api.JobBatch && uint64(a.version) != j.current().Version {
-		counts = false // Likewise. In an array, that wait can be long.
+	if j.current().Type == api.JobBatch && uint64(a.version) != j.current().Version {
+		return false, false // Likewise. In an array, that wait can be long.
 	}
-	return counts, counts
+	return true, true
 }
 
 // countSlot increments (by = 1) or decrements (by = -1) the counters for a slot's representative allocation. It is a
@@ -75,8 +77,10 @@ func (t *tables) countSlot(sum *counters, j *job, a allocation, by int32) {
 // record, because its allocations are deleted with their node.
 func (t *tables) slotDone(j *job, task, slot uint32) bool {
 	current := j.current()
-	return current != nil && !current.Type.EveryNode() && slot < j.count(task) &&
-		t.completed(j, current.Version, task, slot)
+	if current == nil || current.Type.EveryNode() {
+		return false
+	}
+	return slot < j.count(task) && t.completed(j, current.Version, task, slot)
 }
 
 func (t *counters) countDone() {
@@ -91,19 +95,20 @@ func (t *counters) countInstance(j *job, a allocation, by int32) {
 	} else if counts {
 		t.counts[a.phase] += by
 	}
+	if occupies {
+		t.occupied += by
+	}
+	if !counts {
+		return
+	}
 	switch {
-	case !counts:
 	case a.health == api.HealthHealthy:
 		t.healthy += by
 		if a.unknown() {
 			t.answering += by
 		}
-	case !a.wanted():
-	case a.health == api.HealthUnhealthy:
+	case a.health == api.HealthUnhealthy && a.wanted():
 		t.unhealthy += by
-	}
-	if occupies {
-		t.occupied += by
 	}
 }
 
@@ -133,7 +138,7 @@ func (t *counters) countLive(j *job, a allocation, by int32) {
 
 // countsHealthy reports whether an allocation is healthy and should keep running.
 func (a allocation) countsHealthy() bool {
-	return a.live() && a.desired == api.DesiredRun && a.health == api.HealthHealthy
+	return a.wanted() && a.health == api.HealthHealthy
 }
 
 // recount recomputes the job's counters after its current version changes.

@@ -11,7 +11,11 @@ import (
 func (t *tables) finished(name string) bool {
 	j := t.jobs.get(name)
 	sum := t.counters(j.handle)
-	return sum.live == 0 && ((sum.open == 0 && !j.current().Run.Queued) || j.current().Stopped)
+	if sum.live != 0 {
+		return false
+	}
+	nothingToSchedule := sum.open == 0 && !j.current().Run.Queued
+	return nothingToSchedule || j.current().Stopped
 }
 
 // expiredChildren returns a parent's finished children that exceed the retention limit, oldest first.
@@ -25,7 +29,10 @@ func (t *tables) expiredAmong(names []string) map[string]bool {
 	expired, visited := map[string]bool{}, map[string]bool{}
 	for _, name := range names {
 		current := t.jobs.get(name).current()
-		if current == nil || current.Parent == "" || visited[current.Parent] {
+		if current == nil || current.Parent == "" {
+			continue
+		}
+		if visited[current.Parent] {
 			continue
 		}
 		visited[current.Parent] = true

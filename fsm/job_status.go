@@ -46,6 +46,8 @@ func (s *Snapshot) jobStatus(j *api.Job, t *counters, sum *api.JobSummary) strin
 	update := s.updateStatus(j, t, sum.Desired)
 	broken := status == api.JobUnhealthy || status == api.JobDegraded
 	looksFine := update == api.JobUpdating || update == api.JobUpdatePaused
+	failing := status == api.JobUnhealthy || sum.Failing > 0
+	runsOnEveryNode := j.Type.EveryNode() && !j.Stopped && !j.Launches()
 	switch {
 	case j.Type != api.JobService && s.ReleaseWait(j).Failed: // A service has a deployment that fails.
 		return api.JobUpdateFailed
@@ -53,11 +55,11 @@ func (s *Snapshot) jobStatus(j *api.Job, t *counters, sum *api.JobSummary) strin
 		return api.JobBlocked
 	case status == api.JobWaiting && j.Periodic != nil && s.lastRunFailed(j):
 		return api.JobLastRunFailed
-	case sum.Counts.Failed > 0, looksFine && (status == api.JobUnhealthy || sum.Failing > 0):
+	case sum.Counts.Failed > 0, looksFine && failing:
 		return status // An update must not hide these.
 	case update != "":
 		return update
-	case !broken && j.Type.EveryNode() && !j.Stopped && !j.Launches() && s.nodesUndecided(t, sum.Desired):
+	case !broken && runsOnEveryNode && s.nodesUndecided(t, sum.Desired):
 		return api.JobPending
 	}
 	return status
@@ -72,7 +74,10 @@ func (s *Snapshot) scheduleBlocked(j *api.Job) bool {
 		return s.unplacedRun(j.Name) != ""
 	}
 	run := j.Launched.Blocker()
-	return run == "" || (j.Periodic.ProhibitOverlap && s.isJob(run) && !s.finished(run))
+	if run == "" {
+		return true
+	}
+	return j.Periodic.ProhibitOverlap && s.isJob(run) && !s.finished(run)
 }
 
 // lastRunFailed reports whether the latest of a periodic job's runs that came to a result has failed.
@@ -82,7 +87,8 @@ func (s *Snapshot) lastRunFailed(j *api.Job) (failed bool) {
 		status := s.Summary(run).Status
 		failed = status == api.JobFailed
 		left--
-		return !failed && status != api.JobComplete && left > 0
+		hasResult := failed || status == api.JobComplete
+		return !hasResult && left > 0
 	})
 	return failed
 }
@@ -90,18 +96,19 @@ func (s *Snapshot) lastRunFailed(j *api.Job) (failed bool) {
 // desired returns how many instances a job should have. For a system job, this is the number of existing instances plus
 // the number of failed placements in the last evaluation.
 func (t *tables) desired(j *api.Job, sum *counters) (n int) {
-	switch {
-	case j.Stopped || j.Launches():
-	case j.Type.EveryNode():
-		n = int(sum.occupied)
-		if e := t.evaluations.get(sum.open); e != nil {
-			for i := range e.Explanations {
-				n += e.Explanations[i].Wanted - e.Explanations[i].Placed
-			}
-		}
-	default:
+	if j.Stopped || j.Launches() {
+		return 0
+	}
+	if !j.Type.EveryNode() {
 		for _, task := range j.Tasks {
 			n += task.Count
+		}
+		return n
+	}
+	n = int(sum.occupied)
+	if e := t.evaluations.get(sum.open); e != nil {
+		for i := range e.Explanations {
+			n += e.Explanations[i].Wanted - e.Explanations[i].Placed
 		}
 	}
 	return n
@@ -111,7 +118,8 @@ func (t *tables) desired(j *api.Job, sum *counters) (n int) {
 // because no node matches.
 func (t *tables) nodesUndecided(sum *counters, desired int) bool {
 	e := t.evaluations.get(sum.open)
-	return desired == 0 || (e != nil && e.Status == api.EvalPending)
+	pending := e != nil && e.Status == api.EvalPending
+	return desired == 0 || pending
 }
 
 // updateStatus returns the status of a job whose update has not finished, or "" for any other job.
@@ -125,12 +133,15 @@ func (s *Snapshot) updateStatus(j *api.Job, t *counters, desired int) string {
 	case d == nil:
 		// System jobs have no deployment. Outdated instances don't imply an update either, because instances on
 		// ineligible nodes are never updated. Check the evaluation instead.
-		if (e == nil || !reason.Has(e.Message, reason.Updating)) && !s.startsUpdatedInstance(j, t) {
+		updating := e != nil && reason.Has(e.Message, reason.Updating)
+		if !updating && !s.startsUpdatedInstance(j, t) {
 			return ""
 		}
 	case d.Status == api.DeploymentFailed && leftUnfinished(d, t, desired):
 		return api.JobUpdateFailed
-	case !d.Status.Active() || d.Before == 0 || (!outdated && t.counts[api.PhaseRunning] == 0):
+	case !d.Status.Active() || d.Before == 0:
+		return ""
+	case !outdated && t.counts[api.PhaseRunning] == 0:
 		return ""
 	case d.Status == api.DeploymentPaused:
 		return api.JobUpdatePaused
@@ -145,20 +156,25 @@ func (s *Snapshot) updateStatus(j *api.Job, t *counters, desired int) string {
 
 // leftUnfinished reports whether a failed deployment still matters. It doesn't if all its instances have come to work.
 func leftUnfinished(d *model.Deployment, t *counters, desired int) bool {
-	return t.wanted > t.current || (d.Before != 0 && int(t.currentHealthy+t.counts[api.PhaseComplete]) < desired) ||
-		reason.Has(d.Reason, reason.MoreErrors)
+	outdated := t.wanted > t.current
+	tooFewWork := d.Before != 0 && int(t.currentHealthy+t.counts[api.PhaseComplete]) < desired
+	return outdated || tooFewWork || reason.Has(d.Reason, reason.MoreErrors)
 }
 
 // startsUpdatedInstance reports whether a system job is starting an instance to replace an outdated one. This cannot be
 // determined from the evaluation, which completes as soon as the last instance has been placed.
 func (s *Snapshot) startsUpdatedInstance(j *api.Job, t *counters) (found bool) {
-	if !j.Type.EveryNode() || j.Version == 1 || t.counts[api.PhasePending]+t.counts[api.PhasePreparing] == 0 {
+	if !j.Type.EveryNode() || j.Version == 1 {
+		return false
+	}
+	if t.counts[api.PhasePending]+t.counts[api.PhasePreparing] == 0 {
 		return false
 	}
 	var previous allocation
 	s.eachOfJob(t.job, func(a allocation) bool {
 		starting := a.wanted() && a.phase != api.PhaseRunning && a.restarts == 0
-		if starting && previous.task == a.task && previous.slot == a.slot && previous.version < a.version {
+		followsOlderVersion := previous.task == a.task && previous.slot == a.slot && previous.version < a.version
+		if starting && followsOlderVersion {
 			old := s.JobVersion(j.Name, uint64(previous.version))
 			found = old != nil && !old.Stopped
 		}

@@ -63,7 +63,10 @@ func (s *state) newVersion(j *api.Job, before *job) version {
 			continue
 		}
 		k := before.versions[0].task(v.handles[i])
-		if k >= 0 && api.SameLineage(old.Tasks[k], t) && old.MayComplete(old.Tasks[k]) == j.MayComplete(t) {
+		if k < 0 {
+			continue
+		}
+		if was := old.Tasks[k]; api.SameLineage(was, t) && old.MayComplete(was) == j.MayComplete(t) {
 			v.lineages[i] = before.versions[0].lineages[k]
 		}
 	}
@@ -88,7 +91,8 @@ func (j *job) find(text string) (int, error) {
 	}
 	number, err := strconv.ParseUint(text, 10, 64)
 	for i, v := range j.versions {
-		if text == api.VersionCurrent || (err == nil && v.job.Version == number) || slices.Contains(v.job.Tags, text) {
+		hasNumber := err == nil && v.job.Version == number
+		if text == api.VersionCurrent || hasNumber || slices.Contains(v.job.Tags, text) {
 			return i, nil
 		}
 	}
@@ -176,7 +180,8 @@ func (t *tables) Versions(name string) []*api.Job {
 func (s *state) restoreVersion(r *reader, name string) version {
 	v := version{job: &api.Job{}}
 	r.json(v.job)
-	if err := checkRegistered(v.job); r.Err == nil && (err != nil || v.job.Name != name) {
+	wellFormed := checkRegistered(v.job) == nil && v.job.Name == name
+	if r.Err == nil && !wellFormed {
 		r.Fail("job %q has an invalid version", name)
 	}
 	if r.Err != nil {

@@ -20,15 +20,23 @@ func (s *Snapshot) IsLastResort(id api.ID) bool {
 	restoring := slices.ContainsFunc(s.volumesOf(&a), func(v api.VolumeRequest) bool {
 		return slices.Contains(n.MovingVolumes, v.Source)
 	})
-	return n.Status == api.NodeDown && !n.Restored && inTunnel && !restoring && s.stillAwaited(&a)
+	nodeDown := n.Status == api.NodeDown && !n.Restored
+	if !nodeDown || !inTunnel || restoring {
+		return false
+	}
+	return s.stillAwaited(&a)
 }
 
 // mayBeLastResort reports whether an allocation that is about to be lost serves its slot alone. Tasks that fail over
 // are left out, because only their checks could tell that an instance is no longer the primary.
 func (t *tables) mayBeLastResort(a *allocation) bool {
 	task := t.taskOf(a)
-	if task == nil || (!a.countsHealthy() && !a.lastResort) || task.HasStandbys() ||
-		slices.ContainsFunc(task.Ports, func(p api.Port) bool { return p.OnUnhealthy == api.PortClose }) {
+	serves := a.countsHealthy() || a.lastResort
+	if task == nil || !serves {
+		return false
+	}
+	closesWhenUnhealthy := func(p api.Port) bool { return p.OnUnhealthy == api.PortClose }
+	if task.HasStandbys() || slices.ContainsFunc(task.Ports, closesWhenUnhealthy) {
 		return false
 	}
 	return !slices.ContainsFunc(t.allocations.ofSlot(a.job, a.task, a.slot), func(o allocation) bool {

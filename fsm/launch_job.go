@@ -91,8 +91,10 @@ func (s *state) stopBrokenRuns(parent *api.Job, who string) {
 	}
 	for _, name := range s.jobs.launches.Children(parent.Name) {
 		row := s.jobs.get(name)
-		if run := row.current(); run.CreateIndex < parent.ModifyIndex && !run.Stopped && !s.finished(name) &&
-			s.brokenRun(row) {
+		if run := row.current(); run.CreateIndex >= parent.ModifyIndex || run.Stopped {
+			continue
+		}
+		if !s.finished(name) && s.brokenRun(row) {
 			s.stopJob(&StopJob{Name: name}, who)
 		}
 	}

@@ -16,7 +16,8 @@ type AcceptMember struct {
 func (b *AcceptMember) apply(s *state, who string) Result {
 	m := b.Member
 	if old := s.trust.member(m.ID); old != nil {
-		if old.Revoked || old.Role != m.Role || !bytes.Equal(old.PublicKey, m.PublicKey) {
+		sameMember := old.Role == m.Role && bytes.Equal(old.PublicKey, m.PublicKey)
+		if old.Revoked || !sameMember {
 			return refused(s.index, api.Errorf(api.CodeConflict, "ID %.8s is already in use or has been revoked. Restart a client with -new-identity. For a server, delete only DATA-DIR/server", m.ID))
 		}
 		if m.Admission != nil { // The machine has shown a new code before it learned of the first acceptance.

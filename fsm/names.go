@@ -32,7 +32,10 @@ func (s *state) freeNames() {
 	s.names = slices.Clone(s.names) // Older snapshots still use the names.
 	used := s.usedNames()
 	for h, name := range s.names {
-		if h > 0 && !used[h] && s.handles[name] == uint32(h) {
+		if h == 0 || used[h] {
+			continue
+		}
+		if s.handles[name] == uint32(h) {
 			delete(s.handles, name)
 			s.spare = append(s.spare, uint32(h))
 		}

@@ -45,7 +45,8 @@ func (t *tables) namespace(name string) *api.Namespace {
 	}
 	prefix := jobPrefix(name)
 	t.jobs.rows.Ascend(prefix, func(j *job) bool {
-		if j.current() == nil || (api.NamespaceOf(j.name) != name && string(api.RootNamespaceOf(j.name)) != name) {
+		inside := api.NamespaceOf(j.name) == name || string(api.RootNamespaceOf(j.name)) == name
+		if j.current() == nil || !inside {
 			return strings.HasPrefix(j.name, prefix)
 		}
 		sum := t.counters(j.handle)

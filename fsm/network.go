@@ -61,7 +61,11 @@ func (s *state) joinNetwork(n *api.Node) error {
 	for i := range size {
 		address := api.AddressAt(pool, (hash.Sum32()+i)%size)
 		// Some programs take addresses that end in 0 or 255 for those of a network.
-		if last := address.As4()[3]; last != 0 && last != 255 && !s.hasNodeAt(address) {
+		last := address.As4()[3]
+		if last == 0 || last == 255 {
+			continue
+		}
+		if !s.hasNodeAt(address) {
 			n.Network.Address = address
 			return nil
 		}
@@ -80,7 +84,9 @@ func (t *tables) checkTunnel(n *api.Node) error {
 		return api.Errorf(api.CodeInvalid, "the address %s is in the range of the private network. Set -advertise to another address, or change the network's range with 'cube settings apply'", own)
 	}
 	key := n.Tunnel.PublicKey
-	if row, known := t.nodes.get(n.ID); key == "" || (known && row.node.Tunnel.PublicKey == key) {
+	row, known := t.nodes.get(n.ID)
+	unchanged := known && row.node.Tunnel.PublicKey == key
+	if key == "" || unchanged {
 		return nil
 	}
 	if owners := t.nodes.with(fieldTunnelKey, key); len(owners) > 0 {

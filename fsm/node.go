@@ -109,7 +109,9 @@ func (s *state) putNode(n nodeRow) {
 	case known && old.node.Status == api.NodeDown:
 		s.resourcesFreed() // A slot may be waiting for its data on this node.
 	}
-	if len(n.node.Volumes)+len(n.node.SharedDirectories) > 0 || (known && len(old.node.Volumes) > 0) {
+	hasData := len(n.node.Volumes)+len(n.node.SharedDirectories) > 0
+	hadVolumes := known && len(old.node.Volumes) > 0
+	if hasData || hadVolumes {
 		// Wake blocked evaluations. This node's volumes may have prevented their jobs from using volumes on other
 		// nodes.
 		s.resourcesFreed()
@@ -239,14 +241,17 @@ func (s *state) restoreNode(r *reader) {
 	r.json(n.node)
 	n.excess, n.touched = r.resources(), r.Uvarint()
 	handle, ok := s.handles[n.node.ID]
-	if _, twice := s.nodes.get(n.node.ID); r.Err == nil && (!ok || twice) {
+	_, twice := s.nodes.get(n.node.ID)
+	if r.Err != nil {
+		return
+	}
+	if !ok || twice {
 		r.Fail("node %q is a duplicate or is missing from the snapshot's name table", n.node.ID)
+		return
 	}
-	if r.Err == nil {
-		n.id, n.handle = n.node.ID, handle
-		s.syncDevices(&n)
-		s.nodes.reindex(nil, n.node)
-		s.nodes.rows.Set(n)
-		s.nodes.updateDisconnected(n.handle, n.node.Disconnected())
-	}
+	n.id, n.handle = n.node.ID, handle
+	s.syncDevices(&n)
+	s.nodes.reindex(nil, n.node)
+	s.nodes.rows.Set(n)
+	s.nodes.updateDisconnected(n.handle, n.node.Disconnected())
 }

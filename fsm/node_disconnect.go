@@ -22,8 +22,11 @@ func (t *tables) keptWhileDisconnected(j *job, a *allocation) bool {
 // disconnects again before reporting its allocations, the original time is preserved.
 func (s *state) updateDisconnection(id string, kept bool) {
 	n, _ := s.nodes.get(id)
-	if (n.node.Disconnection == nil && !kept) || (n.node.Disconnected() && kept) {
-		return
+	if kept && n.node.Disconnected() {
+		return // It is recorded already.
+	}
+	if !kept && n.node.Disconnection == nil {
+		return // There is nothing to clear.
 	}
 	changed := *n.node
 	changed.Disconnection = nil
@@ -82,12 +85,13 @@ func (s *state) evaluateKept(n nodeRow) {
 // costs almost nothing.
 func (t *nodeTables) updateDisconnected(node uint32, away bool) {
 	at, listed := slices.BinarySearch(t.disconnected, node)
-	switch {
-	case listed == away:
-	case listed:
-		t.disconnected = slices.Delete(slices.Clone(t.disconnected), at, at+1)
-	default:
+	if listed == away {
+		return
+	}
+	if away {
 		t.disconnected = slices.Insert(slices.Clone(t.disconnected), at, node)
+	} else {
+		t.disconnected = slices.Delete(slices.Clone(t.disconnected), at, at+1)
 	}
 }
 

@@ -133,7 +133,11 @@ func (s *state) queueCrashes() {
 		a, _ := s.allocations.get(e.Allocation)
 		row := s.row(&a)
 		// A batch job's attempts don't matter. It becomes a problem if all of them fail.
-		if j := s.currentJob(e.Job); j != nil && !j.Type.Completes() && row.CrashedOnce() {
+		j := s.currentJob(e.Job)
+		if j == nil || j.Type.Completes() {
+			continue
+		}
+		if row.CrashedOnce() {
 			crashes = append(crashes, e)
 		}
 	}
@@ -145,8 +149,9 @@ func (s *state) queueCrashes() {
 // worth ranks a notification for evict.
 func (q *notificationQueue) worth(n *model.Notification) int {
 	i := q.find(n.Receiver)
+	received := i < 0 || q.Cursors[i].Position >= n.Seq // or its receiver is gone
 	switch {
-	case n.Receiver != "" && (i < 0 || q.Cursors[i].Position >= n.Seq): // It has been delivered.
+	case n.Receiver != "" && received:
 		return 0
 	case n.Event == api.NotifyProblem:
 		return 3
@@ -204,10 +209,23 @@ func (q *notificationQueue) persist(k *snapshotWriter) {
 func (q *notificationQueue) restore(r *reader) {
 	r.json(q)
 	for i, n := range q.Pending {
-		if n == nil || n.Seq > q.Last || (i > 0 && n.Seq <= q.Pending[i-1].Seq) ||
-			(n.Entry == nil) == (n.Message == nil && n.Outage == 0) {
+		if n == nil || !q.fitsAt(i) {
 			r.Fail("notification %d of %d is incomplete or out of order", i+1, len(q.Pending))
 			return
 		}
 	}
+}
+
+// fitsAt reports whether the pending notification at i is in order, and has either an entry or other content.
+func (q *notificationQueue) fitsAt(i int) bool {
+	n := q.Pending[i]
+	if n.Seq > q.Last {
+		return false
+	}
+	if i > 0 && n.Seq <= q.Pending[i-1].Seq {
+		return false
+	}
+	hasEntry := n.Entry != nil
+	hasOther := n.Message != nil || n.Outage != 0
+	return hasEntry != hasOther
 }

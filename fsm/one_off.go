@@ -18,7 +18,7 @@ func (t *tables) OneOffs(parent string) (runs []model.OneOffRun) {
 }
 
 func (t *tables) oneOffRun(j *job) model.OneOffRun {
-	run := model.OneOffRun{Job: j.current(), Status: api.OneOffFailed}
+	run := model.OneOffRun{Job: j.current()}
 	var a allocation
 	t.eachOfJob(j.handle, func(only allocation) bool { a = only; return false })
 	if a.id != 0 {
@@ -32,9 +32,11 @@ func (t *tables) oneOffRun(j *job) model.OneOffRun {
 	case t.completed(j, run.Job.Version, j.versions[0].handles[0], 0):
 		run.Status = api.OneOffComplete
 	case run.Job.Stopped:
+		run.Status = api.OneOffFailed
 	case a.id == 0 && open != nil:
 		run.Status, run.Active = api.OneOffPending, true
 	case a.id == 0 || !a.wanted():
+		run.Status = api.OneOffFailed
 	case a.phase == api.PhaseRunning:
 		run.Status = api.OneOffRunning
 	default:
@@ -54,12 +56,16 @@ func (s *state) openConsole(parent *api.Job, r *api.ConsoleRequest, who string) 
 	}
 	child := parent.ConsoleJob(t, r)
 	child.SubmittedBy = who
-	// Unasked, only a crashing instance has to make way. A run of a periodic or parameterized job never does, because
-	// it gives up by itself.
+	writesToService := r.Write && !parent.Type.Completes()
+	// Without r.Write, only a crashing instance has to make way. A run of a periodic or parameterized job never does,
+	// because it gives up by itself.
 	yields := func(a *allocation, _ api.VolumeRequest) bool {
-		return !parent.Launches() && (s.crashing(a) || (r.Write && !parent.Type.Completes()))
+		if parent.Launches() {
+			return false
+		}
+		return s.crashing(a) || writesToService
 	}
-	child.OneOff.Exclusive = r.Write && !parent.Type.Completes() && len(t.WrittenHostPaths()) > 0
+	child.OneOff.Exclusive = writesToService && len(t.WrittenHostPaths()) > 0
 	if err := s.lendVolumes(parent, child, yields); err != nil {
 		return refused(s.index, err)
 	}
@@ -75,8 +81,10 @@ func (s *state) openConsole(parent *api.Job, r *api.ConsoleRequest, who string) 
 // backup, or recovering from a power cut.
 func (s *state) crashing(a *allocation) bool {
 	const settled = time.Minute // Restarts add up over months, so they say little about a program that has run so long.
-	return a.keepsFailing() && a.health != api.HealthHealthy &&
-		(a.phase != api.PhaseRunning || s.time().Sub(time.UnixMilli(a.started)) < settled)
+	if !a.keepsFailing() || a.health == api.HealthHealthy {
+		return false
+	}
+	return a.phase != api.PhaseRunning || s.time().Sub(time.UnixMilli(a.started)) < settled
 }
 
 // slotInstances returns the allocations in a slot of a job and of the runs that it has launched.
@@ -98,7 +106,8 @@ func (s *state) lendVolumes(parent, child *api.Job, yields func(*allocation, api
 	instances := s.slotInstances(parent.Name, task.Name, o.Slot)
 	// A second console doesn't wait for the first, because somebody is waiting for it in turn.
 	taken := o.Console && slices.ContainsFunc(s.OneOffs(parent.Name), func(r model.OneOffRun) bool {
-		return r.Active && r.Job.OneOff.Exclusive && r.Task() == task.Name && r.Job.OneOff.Slot == o.Slot
+		sameSlot := r.Task() == task.Name && r.Job.OneOff.Slot == o.Slot
+		return r.Active && r.Job.OneOff.Exclusive && sameSlot
 	})
 	var busy []string // the names of the mounts that an instance keeps writing to
 	for _, v := range task.Mounts() {

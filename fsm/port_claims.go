@@ -47,16 +47,27 @@ func newPortTables() portTables {
 	return portTables{
 		held: rowtree.NewDense(heldLess),
 		bindings: rowtree.NewDense(func(a, b binding) bool {
-			return a.owner < b.owner || (a.owner == b.owner && a.index < b.index)
+			if a.owner != b.owner {
+				return a.owner < b.owner
+			}
+			return a.index < b.index
 		}),
 		quarantine: rowtree.NewDense(quarantineLess),
 		expiry: rowtree.NewDense(func(a, b quarantine) bool {
-			return a.until < b.until || (a.until == b.until && quarantineLess(a, b))
+			if a.until != b.until {
+				return a.until < b.until
+			}
+			return quarantineLess(a, b)
 		}),
 	}
 }
 
-func heldLess(a, b heldPort) bool { return a.node < b.node || (a.node == b.node && a.port < b.port) }
+func heldLess(a, b heldPort) bool {
+	if a.node != b.node {
+		return a.node < b.node
+	}
+	return a.port < b.port
+}
 
 func (t *portTables) copy() portTables {
 	return portTables{held: t.held.Copy(), bindings: t.bindings.Copy(), quarantine: t.quarantine.Copy(),

@@ -31,7 +31,10 @@ type quarantine struct {
 }
 
 func quarantineLess(a, b quarantine) bool {
-	return a.node < b.node || (a.node == b.node && a.port < b.port)
+	if a.node != b.node {
+		return a.node < b.node
+	}
+	return a.port < b.port
 }
 
 func (t *portTables) isQuarantined(node uint32, port uint16) bool {

@@ -53,11 +53,12 @@ func (s *state) dropPreview(namespace string) {
 func (t *tables) previewsOf(parent api.Root) (live, deleting []string) {
 	byExpiry := func(a, b api.Preview) int { return a.Expires.Compare(b.Expires) }
 	for _, p := range slices.SortedStableFunc(slices.Values(t.previews.Rows), byExpiry) {
-		switch {
-		case api.RootNamespace(p.Namespace) != parent:
-		case p.Deleting:
+		if api.RootNamespace(p.Namespace) != parent {
+			continue
+		}
+		if p.Deleting {
 			deleting = append(deleting, p.Namespace)
-		default:
+		} else {
 			live = append(live, p.Namespace)
 		}
 	}
@@ -166,8 +167,10 @@ func (r *PreviewRemains) empty() bool { return !r.HasJobs() && len(r.Volumes)+le
 func (t *tables) PreviewRemains(namespace string) (r PreviewRemains) {
 	nodes := map[string]bool{}
 	for _, j := range t.rowsIn(namespace) {
+		if j.current() == nil {
+			continue
+		}
 		switch {
-		case j.current() == nil:
 		case !j.current().Stopped:
 			r.running = append(r.running, j.name)
 		case t.removable(j.name):
@@ -205,7 +208,10 @@ func (s *Snapshot) StrayPreviews() (found []api.Preview, possible bool) {
 	}
 	for n := range s.Nodes() {
 		for _, v := range n.Volumes {
-			if v.Made != nil && len(v.Namespaces) == 1 && s.isStray(v.Namespaces[0]) {
+			if v.Made == nil || len(v.Namespaces) != 1 {
+				continue
+			}
+			if s.isStray(v.Namespaces[0]) {
 				found = append(found, api.Preview{Namespace: v.Namespaces[0]})
 			}
 		}
@@ -231,8 +237,10 @@ func (s *Snapshot) PreviewsOn(n *api.Node) (namespaces []string) {
 
 func (t *tables) isStray(namespace string) bool {
 	parent, _ := t.quotas.get(api.RootNamespace(namespace))
-	return api.IsPreview(namespace) && parent.Quota.Previews != nil && t.Preview(namespace) == nil &&
-		len(t.rowsIn(namespace)) == 0
+	if !api.IsPreview(namespace) || parent.Quota.Previews == nil {
+		return false
+	}
+	return t.Preview(namespace) == nil && len(t.rowsIn(namespace)) == 0
 }
 
 func (t *tables) bindingsIn(namespace string) []api.VolumeBinding {
@@ -256,7 +264,7 @@ func (b *DeletePreview) apply(s *state, who string) Result {
 		p = &api.Preview{Namespace: b.Namespace}
 	}
 	switch {
-	case p == nil && (b.IfExpired || b.FullNode != ""):
+	case p == nil && b.byLeader():
 		return s.done()
 	case p == nil && !s.isStray(b.Namespace):
 		return refused(s.index, api.Errorf(api.CodeInvalid, "%.80q is not a preview: see 'cube namespace list'", b.Namespace))
@@ -289,10 +297,13 @@ func (b *DeletePreview) apply(s *state, who string) Result {
 	return s.done()
 }
 
+// byLeader reports whether the leader deletes the preview, because it has expired or a node is full.
+func (b *DeletePreview) byLeader() bool { return b.IfExpired || b.FullNode != "" }
+
 // begin returns the preview's row for the time of its deletion.
 func (b *DeletePreview) begin(p api.Preview, now time.Time) api.Preview {
-	byLeader := b.IfExpired || b.FullNode != ""
-	if p.Deleting && (byLeader || p.FullNode == "") {
+	overrulesEviction := !b.byLeader() && p.FullNode != ""
+	if p.Deleting && !overrulesEviction {
 		return p
 	}
 	if b.FullNode == "" {

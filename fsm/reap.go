@@ -79,7 +79,8 @@ func (t *tables) confirmedGone(a *allocation) bool {
 		return !a.live()
 	}
 	n, _ := t.nodes.get(t.names[a.node])
-	return (n.node.Status == api.NodeReady && !n.node.EngineLost()) || t.expired(&n)
+	cleanedUp := n.node.Status == api.NodeReady && !n.node.EngineLost()
+	return cleanedUp || t.expired(&n)
 }
 
 // reapable reports whether an allocation can be deleted. Its container must be gone, and one of the following must
@@ -105,8 +106,10 @@ func (t *tables) reapable(a *allocation) bool {
 // latestFailure reports whether the allocation has failed and has not been replaced. Such an allocation must be kept.
 // Otherwise, the scheduler would see an empty slot and fill it regardless of the reschedule policy.
 func (t *tables) latestFailure(j *job, a *allocation) bool {
-	return !j.everyNode() && a.phase == api.PhaseFailed && a.slot < j.count(a.task) &&
-		t.allocations.newest(a.job, a.task, a.slot) == a.id
+	if j.everyNode() || a.phase != api.PhaseFailed {
+		return false
+	}
+	return a.slot < j.count(a.task) && t.allocations.newest(a.job, a.task, a.slot) == a.id
 }
 
 // surplusEvaluation reports whether the given evaluation is closed and falls outside its job's retention limit.
@@ -165,8 +168,10 @@ const nodeRetention = 24 * time.Hour
 
 // expired reports whether a node has been down long enough to be deleted.
 func (t *tables) expired(n *nodeRow) bool {
-	return n.node != nil && n.node.Status == api.NodeDown && n.live == 0 &&
-		t.now-n.node.StatusAt.UnixNano() >= int64(nodeRetention)
+	if n.node == nil || n.node.Status != api.NodeDown {
+		return false
+	}
+	return n.live == 0 && t.now-n.node.StatusAt.UnixNano() >= int64(nodeRetention)
 }
 
 func (t *tables) empty(node uint32) bool {

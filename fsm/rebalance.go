@@ -70,8 +70,10 @@ func (t *tables) moveState(m *model.Move) (f balance.State) {
 	e := t.evaluations.get(t.counters(j.handle).open)
 	f.Evaluated = e == nil || (e.Status != api.EvalPending && e.SeenIndex >= m.Begun)
 	for _, other := range t.allocations.ofSlot(a.job, a.task, a.slot) {
+		if other.replaces != a.id || other.desired == api.DesiredStop {
+			continue
+		}
 		switch {
-		case other.replaces != a.id || other.desired == api.DesiredStop:
 		case other.live():
 			f.HasReplacement, f.OnTarget = true, t.names[other.node] == m.To
 			f.ProgressAt = other.progressAt

@@ -17,7 +17,10 @@ func (s *state) recoverLost(old *api.Node, running []api.ID) {
 	node := old.ID
 	for _, id := range running {
 		lost, ok := s.allocations.get(id)
-		if !ok || s.names[lost.node] != node || !s.stillAwaited(&lost) || !s.stillFits(&lost) {
+		if !ok || s.names[lost.node] != node {
+			continue
+		}
+		if !s.stillAwaited(&lost) || !s.stillFits(&lost) {
 			continue
 		}
 		j := s.jobs.get(s.names[lost.job])
@@ -41,9 +44,14 @@ func (s *state) recoverLost(old *api.Node, running []api.ID) {
 
 // stillAwaited reports whether a lost allocation's slot is vacant, and nobody has given up on its node or its data.
 func (t *tables) stillAwaited(a *allocation) bool {
+	if a.phase != api.PhaseLost || a.desired != api.DesiredRun {
+		return false
+	}
 	j, task := t.jobs.get(t.names[a.job]), t.taskOf(a)
-	if a.phase != api.PhaseLost || a.desired != api.DesiredRun || task == nil || j.current().Stopped ||
-		j.current().OneOff != nil || a.slot >= j.count(a.task) || t.slotDone(j, a.task, a.slot) {
+	if task == nil || j.current().Stopped || j.current().OneOff != nil {
+		return false
+	}
+	if a.slot >= j.count(a.task) || t.slotDone(j, a.task, a.slot) {
 		return false
 	}
 	if slices.ContainsFunc(t.allocations.ofSlot(a.job, a.task, a.slot), func(o allocation) bool {
@@ -56,7 +64,8 @@ func (t *tables) stillAwaited(a *allocation) bool {
 	}
 	n, _ := t.nodes.get(t.names[a.node])
 	version := j.version(uint64(a.version)).job
-	if n.node.Drain != nil && n.node.Drain.Drains(version.Type) && !n.node.KeepsForReboot(version, task.Name) {
+	drained := n.node.Drain != nil && n.node.Drain.Drains(version.Type)
+	if drained && !n.node.KeepsForReboot(version, task.Name) {
 		return false
 	}
 	return t.hasItsLocks(a) && t.ownsItsData(n.node, version, task, a.slot)
@@ -71,14 +80,16 @@ func (t *tables) lostItsTurn(j *job, a *allocation) bool {
 		}
 		return live < limit
 	})
-	return !j.current().Run.HasTurn() || (limit > 0 && live >= limit)
+	limitReached := limit > 0 && live >= limit
+	return !j.current().Run.HasTurn() || limitReached
 }
 
 // ownsItsData reports whether a slot's data is still that on the node, and nothing else can have written to it.
 func (t *tables) ownsItsData(n *api.Node, j *api.Job, task *api.Task, slot uint32) bool {
 	for _, volume := range j.BoundVolumes(task.ForSlot(slot)) {
 		b, ok := t.volumes.of(j, task.Name, slot, volume)
-		if !ok || b.NodeID != n.ID || b.State == api.CopyMissing {
+		onNode := ok && b.NodeID == n.ID
+		if !onNode || b.State == api.CopyMissing {
 			return false
 		}
 	}

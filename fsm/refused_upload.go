@@ -30,7 +30,8 @@ func (b *RecordRefusedUpload) apply(s *state, _ string) Result {
 func (s *state) forgetRefusedUpload(namespace, name string) {
 	var kept []model.RefusedUpload
 	for _, u := range s.refusedUploads {
-		if u.Namespace != namespace || (name != "" && u.Name != name) {
+		sameName := name == "" || u.Name == name
+		if u.Namespace != namespace || !sameName {
 			kept = append(kept, u)
 		}
 	}

@@ -144,7 +144,7 @@ type registration struct {
 func (s *state) registerJob(spec *api.Job, r registration) RegisteredJob {
 	row := s.jobs.get(spec.Name)
 	old := row.current()
-	if old != nil && !old.Stopped && !r.restart && api.SpecEqual(old, spec) && !s.retries(old, spec, r.cause) {
+	if !r.restart && s.changesNothing(old, spec, r.cause) {
 		return RegisteredJob{Name: old.Name, Version: old.Version, Evaluation: s.counters(row.handle).open}
 	}
 	next := &job{name: spec.Name, handle: s.intern(spec.Name), next: s.firstVersion(spec.Name)}
@@ -196,6 +196,14 @@ func (s *state) registerJob(spec *api.Job, r registration) RegisteredJob {
 		Evaluation: s.evaluate(next, r.cause, "", nil)}
 }
 
+// changesNothing reports whether submitting next leaves the current version old as it is. old may be nil.
+func (t *tables) changesNothing(old, next *api.Job, cause string) bool {
+	if old == nil || old.Stopped {
+		return false
+	}
+	return api.SpecEqual(old, next) && !t.retries(old, next, cause)
+}
+
 // retries reports whether submitting next creates a new version although it has the same content as old.
 func (t *tables) retries(old, next *api.Job, cause string) bool {
 	return t.retriesRelease(old, next) || model.RetriesFailure(old, t.JobRows(old.Name)) ||
@@ -210,7 +218,11 @@ func (t *tables) checkIndex(check *uint64, jobs ...*api.Job) error {
 	}
 	var last *api.Job
 	for _, j := range jobs {
-		if c := t.currentJob(j.Name); c != nil && (last == nil || c.ModifyIndex > last.ModifyIndex) {
+		c := t.currentJob(j.Name)
+		if c == nil {
+			continue
+		}
+		if last == nil || c.ModifyIndex > last.ModifyIndex {
 			last = c
 		}
 	}
@@ -230,8 +242,10 @@ func (t *tables) checkIndex(check *uint64, jobs ...*api.Job) error {
 // service and of a system job have different meanings.
 func (t *tables) checkType(j *api.Job) error {
 	old := t.currentJob(j.Name)
+	if old == nil {
+		return nil
+	}
 	switch {
-	case old == nil:
 	case old.Parent != "" && j.Parent == "":
 		return api.Errorf(api.CodeConflict, "job %.80q was launched by job %.80q. Update the parent job instead",
 			j.Name,

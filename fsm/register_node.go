@@ -99,7 +99,8 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 		status = api.NodeInitializing
 		node.Disconnection = &api.Disconnection{Since: node.Disconnection.Since, Until: s.time(), Engine: true}
 	}
-	if b.Ready && (!known || b.SeenIndex == 0 || b.SeenIndex == row.node.ModifyIndex) {
+	changedMeanwhile := known && b.SeenIndex != 0 && b.SeenIndex != row.node.ModifyIndex
+	if b.Ready && !changedMeanwhile {
 		status = api.NodeReady
 	}
 	if node.Disconnected() { // the node must report its allocations before it can be ready
@@ -143,7 +144,10 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 // write to a volume or a shared directory.
 func staysReady(old, n *api.Node) bool {
 	hasData := len(n.Volumes)+len(n.SharedDirectories) > 0
-	return old.Status == api.NodeReady && old.Incarnation == n.Incarnation && !(old.Restored && hasData)
+	if old.Restored && hasData {
+		return false
+	}
+	return old.Status == api.NodeReady && old.Incarnation == n.Incarnation
 }
 
 // NodeReady marks a node as ready after it has cleaned up its leftover instances. The command is rejected if the node

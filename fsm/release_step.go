@@ -15,7 +15,10 @@ func (s *state) startRelease(d *model.Deployment, task string) bool {
 	parent := s.currentJob(d.Job)
 	busy := slices.ContainsFunc(s.OneOffs(d.Job),
 		func(r model.OneOffRun) bool { return r.Active && !r.Job.IsConsole() })
-	if busy || d.Status != api.DeploymentRunning || !parent.AwaitsRelease(task) || d.Task(task) == nil {
+	if busy || d.Status != api.DeploymentRunning {
+		return false
+	}
+	if !parent.AwaitsRelease(task) || d.Task(task) == nil {
 		return false
 	}
 	t := parent.Task(task)
@@ -93,7 +96,10 @@ func (j *job) launchedVersion() *api.Job {
 		return nil
 	}
 	i := slices.IndexFunc(j.versions, func(v version) bool { return !v.job.Held() })
-	if i < 0 || (i > 0 && j.versions[i].job.Stopped) {
+	if i < 0 {
+		return nil
+	}
+	if i > 0 && j.versions[i].job.Stopped {
 		return nil
 	}
 	return j.versions[i].job
@@ -105,8 +111,17 @@ func errHeld(j *api.Job) error {
 }
 
 func (s *state) continueAfterRelease(row *job) {
-	switch d := s.deployments.Newest(row.name); {
-	case d == nil:
+	if d := s.deployments.Newest(row.name); d != nil {
+		s.continueDeployment(d)
+	}
+	if !row.current().Stopped {
+		s.evaluate(row, api.CauseOneOff, "", nil)
+	}
+}
+
+// continueDeployment counts a release step's success as progress, or resumes a deployment that the step had failed.
+func (s *state) continueDeployment(d *model.Deployment) {
+	switch {
 	case d.Status == api.DeploymentRunning:
 		next := *d
 		next.ProgressAt = s.time()
@@ -117,17 +132,17 @@ func (s *state) continueAfterRelease(row *job) {
 			s.putDeployment(next)
 		}
 	}
-	if !row.current().Stopped {
-		s.evaluate(row, api.CauseOneOff, "", nil)
-	}
 }
 
 // stopReleases stops the release steps of a job that has been stopped or whose deployment has ended. Unless the job has
 // been stopped, a step that may have begun is left to finish, because nobody wants half a migration.
 func (s *state) stopReleases(job string, failed bool) {
 	for _, run := range s.OneOffs(job) {
-		unwanted := s.currentJob(job).Stopped || run.Allocation == 0 || (failed && run.Status == api.OneOffPending)
-		if unwanted && run.Active && !run.Job.IsConsole() {
+		if !run.Active || run.Job.IsConsole() {
+			continue
+		}
+		pendingAfterFailure := failed && run.Status == api.OneOffPending
+		if s.currentJob(job).Stopped || run.Allocation == 0 || pendingAfterFailure {
 			s.stopJob(&StopJob{Name: run.Job.Name}, s.by)
 		}
 	}

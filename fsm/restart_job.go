@@ -39,7 +39,9 @@ func (b *RestartJob) apply(s *state, who string) Result {
 	if err != nil {
 		return refused(s.index, err)
 	}
-	if completed && (len(slots) > 0 || (b.Task != "" && len(old.Tasks) > 1)) {
+	oneOfSeveralTasks := b.Task != "" && len(old.Tasks) > 1
+	partial := len(slots) > 0 || oneOfSeveralTasks
+	if completed && partial {
 		return refused(s.index, api.Errorf(api.CodeConflict, "the selected instances of job %.80q have completed. Once the whole job is complete, 'cube task restart %s' runs it again", row.name, row.name))
 	}
 	if err := s.checkStoredCopy(row.name, row.versions[0].bytes); err != nil {
@@ -56,8 +58,10 @@ func (b *RestartJob) apply(s *state, who string) Result {
 
 // checkRestartAfter returns an error if a restart would overrule the job's latest deployment, which may be nil.
 func checkRestartAfter(d *model.Deployment) error {
+	if d == nil {
+		return nil
+	}
 	switch {
-	case d == nil:
 	case d.Status.Active():
 		return api.Errorf(api.CodeConflict,
 			"version %d of job %.80q is being deployed, so its instances are already being replaced. Wait for the deployment to finish, or mark it as failed", d.Version, d.Job)
@@ -146,7 +150,8 @@ func (s *state) addRenewals(row *job, next *api.Job, r registration) {
 	if reruns := s.reruns(old, next, r.cause); len(reruns) > 0 {
 		next.Restarted = next.Restarted.With(reruns...)
 		// As a restart, it pushes nothing out of the history, and a revert skips it. But its traffic isn't judged.
-		if (old.Stable || old.IsRestart()) && api.SpecEqual(old, next) {
+		stableOrRestart := old.Stable || old.IsRestart()
+		if stableOrRestart && api.SpecEqual(old, next) {
 			var tasks []string
 			for _, r := range reruns {
 				tasks = append(tasks, r.Task)

@@ -113,9 +113,13 @@ func (t *tables) undoRuns(row *job, pos int, alone bool) *RevertPlan {
 // neverWorked reports whether a version has failed its deployment, or still waits for a release step.
 func (t *tables) neverWorked(v *api.Job) bool {
 	failed := func(d *model.Deployment) bool {
-		return d.Version == v.Version && (d.Status == api.DeploymentFailed || d.Status == api.DeploymentReverted)
+		unsuccessful := d.Status == api.DeploymentFailed || d.Status == api.DeploymentReverted
+		return d.Version == v.Version && unsuccessful
 	}
-	return !v.Stable && (v.Held() || slices.ContainsFunc(t.deployments.OfJob(v.Name), failed))
+	if v.Stable {
+		return false
+	}
+	return v.Held() || slices.ContainsFunc(t.deployments.OfJob(v.Name), failed)
 }
 
 // changeID is equal for the versions that were made together.
@@ -233,7 +237,10 @@ func (u undoneChanges) withUpkeep(target *api.Job, other *job, first int) (_ *ap
 	next := new(*target.WithSecretVersions(secrets))
 	next.Tasks = slices.Clone(next.Tasks)
 	for i, t := range next.Tasks {
-		if now := other.current().Task(t.Name); scaled && now != nil && t.Scale == nil {
+		if !scaled || t.Scale != nil {
+			continue
+		}
+		if now := other.current().Task(t.Name); now != nil {
 			next.Tasks[i] = new(*t)
 			next.Tasks[i].Count = now.Count
 		}
@@ -254,7 +261,10 @@ func scaledByHand(v *api.Job) bool {
 func (j *RevertedJob) keepDatabases() {
 	for _, d := range j.Current.Downgrades(j.Target) {
 		name := d.Earlier.Name
-		if !mayMix(j.Current, j.Target) || j.Current.Task(name) == nil || j.Current.HeldBy(name) != "" {
+		if !mayMix(j.Current, j.Target) {
+			continue
+		}
+		if j.Current.Task(name) == nil || j.Current.HeldBy(name) != "" {
 			continue
 		}
 		kept := *d.Current

@@ -96,8 +96,10 @@ func fillTimes(v reflect.Value, now time.Time) {
 		isTime := func(f reflect.StructField) bool { return f.Type == timeType }
 		return t == timeType || (t.Kind() == reflect.Struct && slices.ContainsFunc(reflect.VisibleFields(t), isTime))
 	}
+	if !v.IsZero() {
+		return
+	}
 	switch {
-	case !v.IsZero():
 	case v.Type() == timeType:
 		v.Set(reflect.ValueOf(now))
 	case v.Kind() == reflect.Pointer && holdsTime(v.Type().Elem()):

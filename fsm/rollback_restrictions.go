@@ -39,12 +39,17 @@ func (t *tables) withRestrictionsOf(stable, failed *api.Job) (tasks []*api.Task,
 	}
 	for _, task := range failed.Tasks {
 		for _, r := range task.Routes {
-			if !r.Restricted() || has[r.Pattern()] || !t.inherited(&r, stable) {
+			if !r.Restricted() || has[r.Pattern()] {
 				continue
 			}
-			vital := r.Private() // A rate limit is not worth a site that stays down.
-			if (!addRoute(next.Tasks, task.Name, r) && vital) ||
-				new(api.RouteClaimSet).Add(next.RouteClaims()...) != nil {
+			if !t.inherited(&r, stable) {
+				continue // No other route would get its visitors.
+			}
+			added := addRoute(next.Tasks, task.Name, r)
+			if !added && r.Private() { // If only a rate limit is lost, revert anyway, or the site would stay down.
+				return nil, r.Pattern()
+			}
+			if new(api.RouteClaimSet).Add(next.RouteClaims()...) != nil {
 				return nil, r.Pattern()
 			}
 		}
@@ -73,7 +78,10 @@ func restrictLike(r *api.Route, model api.Route) {
 // addRoute adds a route to the named task. It fails if the task or the route's port is missing.
 func addRoute(tasks []*api.Task, name string, r api.Route) (ok bool) {
 	for i, task := range tasks {
-		if _, hasPort := task.Port(r.Port); task.Name == name && (hasPort || r.Port == "") {
+		if task.Name != name {
+			continue
+		}
+		if _, hasPort := task.Port(r.Port); hasPort || r.Port == "" {
 			tasks[i] = new(*task)
 			tasks[i].Routes = append(slices.Clone(task.Routes), r)
 			slices.SortFunc(tasks[i].Routes, func(a, b api.Route) int { return cmp.Compare(a.Pattern(), b.Pattern()) })
@@ -86,8 +94,11 @@ func addRoute(tasks []*api.Task, name string, r api.Route) (ok bool) {
 // inherited reports whether a route of j, or of another job, would get requests of r if r were removed.
 func (t *tables) inherited(r *api.Route, j *api.Job) (found bool) {
 	inherits := func(c api.RouteClaim) bool {
-		return c.Host != "" && ((c.Host == api.WildcardFor(r.Host) && c.Host != r.Host) ||
-			strings.HasPrefix(r.Pattern(), c.Name+"/"))
+		if c.Host == "" {
+			return false
+		}
+		byWildcard := c.Host == api.WildcardFor(r.Host) && c.Host != r.Host
+		return byWildcard || strings.HasPrefix(r.Pattern(), c.Name+"/")
 	}
 	t.routes.Scan(func(row routeRow) bool {
 		found = row.job != j.Name && slices.ContainsFunc(row.claims, inherits)

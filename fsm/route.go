@@ -36,7 +36,8 @@ func routeRowOf(j *job) routeRow {
 		return row
 	}
 	for _, t := range spec.Tasks {
-		if t.Count == 0 && len(t.Routes) > 0 && !spec.Type.EveryNode() {
+		scaledToZero := t.Count == 0 && !spec.Type.EveryNode()
+		if scaledToZero && len(t.Routes) > 0 {
 			row.scaledToZero = append(row.scaledToZero, t.Name)
 		}
 		for _, r := range t.Routes {
@@ -92,7 +93,9 @@ func (s *Snapshot) Routes() iter.Seq[model.JobRoute] {
 func (s *Snapshot) ServesRoutes(except ...string) bool {
 	found := s.UIHost().Host != ""
 	s.routes.Scan(func(row routeRow) bool {
-		found = found || (len(row.routes) > 0 && !slices.Contains(except, row.job))
+		if len(row.routes) > 0 && !slices.Contains(except, row.job) {
+			found = true
+		}
 		return !found
 	})
 	return found
@@ -154,7 +157,9 @@ func (t *tables) CheckRoutes(jobs ...*api.Job) (err error) {
 			return api.Errorf(api.CodeConflict, "%w", err)
 		}
 		submitted[j.Name] = true
-		changed = changed || (len(claims) > 0 && !slices.Equal(claims, held.claims))
+		if len(claims) > 0 && !slices.Equal(claims, held.claims) {
+			changed = true
+		}
 	}
 	if err := t.checkRouteSize(jobs); err != nil {
 		return api.Errorf(api.CodeConflict, "%w", err)

@@ -61,8 +61,13 @@ func (j *job) shouldServe(route string) bool {
 		return false
 	}
 	return slices.ContainsFunc(current.RouteClaims(), func(c api.RouteClaim) bool {
-		return c.Name == route && (current.Task(c.Task).Count > 0 || current.Type.EveryNode()) &&
-			!slices.ContainsFunc(j.maintenance, func(m maintenance) bool { return m.Host == c.Host })
+		if c.Name != route {
+			return false
+		}
+		if current.Task(c.Task).Count <= 0 && !current.Type.EveryNode() {
+			return false // The task is scaled to zero.
+		}
+		return !slices.ContainsFunc(j.maintenance, func(m maintenance) bool { return m.Host == c.Host })
 	})
 }
 
@@ -106,7 +111,9 @@ func (s *state) siteIsDown(j *api.Job) bool {
 		}
 		healthy := false
 		s.eachOfJob(row.handle, func(a allocation) bool {
-			healthy = healthy || (s.names[a.task] == t.Name && a.wanted() && a.health == api.HealthHealthy)
+			if s.names[a.task] == t.Name && a.countsHealthy() {
+				healthy = true
+			}
 			return !healthy
 		})
 		return !healthy || !slices.ContainsFunc(t.Routes, works)

@@ -16,7 +16,8 @@ func (s *state) advanceRuns() {
 	var parents []string
 	last := ""
 	for _, k := range s.changes {
-		if k.Key == last || (k.Table != TableJobs && k.Table != TableJobAllocations && k.Table != TableJobEvaluations) {
+		ofJob := k.Table == TableJobs || k.Table == TableJobAllocations || k.Table == TableJobEvaluations
+		if !ofJob || k.Key == last {
 			continue
 		}
 		last = k.Key

@@ -105,7 +105,9 @@ func (s *state) restoreSecret(r *reader) {
 	if r.Err != nil {
 		return
 	}
-	if _, twice := s.secrets.Set(c); twice || (len(c.Versions) > 0 && c.Versions[0].Version != c.Last) {
+	_, twice := s.secrets.Set(c)
+	wrongLast := len(c.Versions) > 0 && c.Versions[0].Version != c.Last
+	if twice || wrongLast {
 		r.Fail("secret %q is invalid", c.Name)
 	}
 }
@@ -176,14 +178,16 @@ func (s *state) setSecrets(values map[string]SecretVersion, who string) Result {
 	}
 	// Do this even if the value is unchanged, so that setting the secret again retries a rollout that was reverted.
 	for _, row := range users {
-		switch spec := rotated(row.current(), next); {
-		case spec == nil:
-		case s.rolloutHalted(row):
-			r.Registered = append(r.Registered, RegisteredJob{Name: row.name, Version: row.current().Version})
-		default:
-			spec.SubmittedBy = who
-			r.Registered = append(r.Registered, s.registerJob(spec, registration{cause: api.CauseSecret, who: who}))
+		spec := rotated(row.current(), next)
+		if spec == nil {
+			continue
 		}
+		if s.rolloutHalted(row) {
+			r.Registered = append(r.Registered, RegisteredJob{Name: row.name, Version: row.current().Version})
+			continue
+		}
+		spec.SubmittedBy = who
+		r.Registered = append(r.Registered, s.registerJob(spec, registration{cause: api.CauseSecret, who: who}))
 	}
 	return r
 }
@@ -275,12 +279,15 @@ func (s *state) secretUsers(name string) (users []*job, pinned map[uint64]bool) 
 // instance that uses it.
 func (s *state) needsSecret(j *job, name string) bool {
 	current := j.current()
-	done := current.Stopped || (current.Type == api.JobBatch && !current.Launches() && s.finished(j.name))
+	runsOnce := current.Type == api.JobBatch && !current.Launches()
+	done := current.Stopped || (runsOnce && s.finished(j.name))
 	if !done && slices.Contains(current.PasswordSecrets(), name) {
 		return true
 	}
 	active := map[uint64]bool{current.Version: !done}
-	if d, pos := s.deployments.Newest(j.name), j.lastStable(); d != nil && d.Status.Active() && pos >= 0 {
+	d := s.deployments.Newest(j.name)
+	deploying := d != nil && d.Status.Active()
+	if pos := j.lastStable(); deploying && pos >= 0 {
 		active[j.versions[pos].job.Version] = true // the deployment may revert to this version
 	}
 	s.eachOfJob(j.handle, func(a allocation) bool {
@@ -338,7 +345,10 @@ func rotated(j *api.Job, secrets []*Secret) *api.Job {
 			changed = append(changed, c.Name)
 		}
 	}
-	if len(changed) == 0 || j.Stopped || (j.Type.Completes() && !j.Launches()) {
+	if len(changed) == 0 || j.Stopped {
+		return nil
+	}
+	if j.Type.Completes() && !j.Launches() {
 		return nil
 	}
 	spec := *j.WithSecretVersions(versions)

@@ -63,7 +63,10 @@ func parseSlot(label string) (slot int, ok bool) {
 func (s *Snapshot) ResolveService(name string) (target ServiceTarget, ok bool) {
 	target, ok = ParseServiceName(name)
 	job := s.Job(target.Job)
-	if !ok || job == nil || job.Periodic != nil || job.Parameterized != nil {
+	if !ok || job == nil {
+		return ServiceTarget{}, false
+	}
+	if job.Periodic != nil || job.Parameterized != nil {
 		return ServiceTarget{}, false
 	}
 	// If JOB names a task, 0.JOB names its first instance.
@@ -161,8 +164,13 @@ func (s *Snapshot) SkipsDrain(row *model.AllocationRow) bool {
 		return false
 	}
 	t := j.Task(row.Task)
-	if t == nil || t.Drain != nil || len(t.Routes) > 0 || int(row.Slot) >= t.Count ||
-		(t.Count > 1 && !t.HasStandbys()) {
+	if t == nil || int(row.Slot) >= t.Count {
+		return false
+	}
+	if t.Drain != nil || len(t.Routes) > 0 {
+		return false
+	}
+	if t.Count > 1 && !t.HasStandbys() {
 		return false
 	}
 	a, _ := s.allocations.get(row.ID)
@@ -172,7 +180,7 @@ func (s *Snapshot) SkipsDrain(row *model.AllocationRow) bool {
 			return false
 		}
 		o, _ := s.allocations.get(k.id)
-		last = !o.wanted() || o.health != api.HealthHealthy || o.routing == model.RoutingStandby
+		last = !o.countsHealthy() || o.routing == model.RoutingStandby
 		return last
 	})
 	return last

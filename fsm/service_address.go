@@ -213,7 +213,8 @@ func (t *tables) missingAddresses(j *api.Job) (n int) {
 // updateAddresses frees the addresses that a job no longer needs, and assigns those that it must have. Either version
 // may be nil. Automatic reverts, scheduled runs and one-off jobs are never refused, so they can be left without.
 func (s *state) updateAddresses(name string, old, j *api.Job) {
-	if old != nil && j != nil && slices.Equal(old.Tasks, j.Tasks) && old.Version == j.Version {
+	sameVersion := old != nil && j != nil && old.Version == j.Version
+	if sameVersion && slices.Equal(old.Tasks, j.Tasks) {
 		return
 	}
 	s.expireAddresses()
@@ -285,12 +286,12 @@ func (s *state) assignAddresses(job, task string, end, percent int) {
 		}
 		target := ServiceTarget{job, task, slot}
 		row, had := s.addresses.find(target)
-		switch {
-		case had:
-		case u.live+u.freed < share:
-			row.Offset = s.unusedOffset(target)
-		default:
-			row, _ = s.addresses.oldestFreed(u.namespace)
+		if !had {
+			if u.live+u.freed < share {
+				row.Offset = s.unusedOffset(target)
+			} else {
+				row, _ = s.addresses.oldestFreed(u.namespace)
+			}
 		}
 		s.addresses.put(addressRow{ServiceTarget: target, Offset: row.Offset})
 	}
@@ -303,7 +304,8 @@ func (t *tables) unusedOffset(target ServiceTarget) uint32 {
 	size, step := poolSize(t.network), binary.BigEndian.Uint32(hash[4:])|1
 	for offset := binary.BigEndian.Uint32(hash[:]) % size; ; offset = (offset + step) % size {
 		_, used := t.addresses.byOffset.Get(addressRow{Offset: offset})
-		if !used && offset%256 != 0 && offset%256 != 255 {
+		endsIn0Or255 := offset%256 == 0 || offset%256 == 255
+		if !used && !endsIn0Or255 {
 			return offset
 		}
 	}
@@ -400,7 +402,8 @@ func (s *state) restoreAddress(r *reader) {
 	_, twice := s.addresses.find(row.ServiceTarget)
 	_, wanted := addressedSlots(s.currentJob(row.Job), row.Task)
 	orphan := row.FreedAt == 0 && row.Slot >= wanted
-	if twice || orphan || row.Slot < AllSlots || row.FreedAt < 0 || row.Offset >= poolSize(s.network) {
+	outOfRange := row.Slot < AllSlots || row.FreedAt < 0 || row.Offset >= poolSize(s.network)
+	if twice || orphan || outOfRange {
 		r.Fail("job %q has an invalid service address", row.Job)
 	}
 	if r.Err == nil {

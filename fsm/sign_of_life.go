@@ -36,7 +36,8 @@ func (b *RecordSignOfLife) apply(s *state, _ string) Result {
 	if last.Planned {
 		limit = api.RebootTime
 	}
-	if gap := s.time().Sub(last.At); !last.At.IsZero() && last.Term != b.Term && gap > limit {
+	newTerm := !last.At.IsZero() && last.Term != b.Term
+	if gap := s.time().Sub(last.At); newTerm && gap > limit {
 		s.queueNotification(model.Notification{Event: api.NotifyProblem, Outage: gap})
 	}
 	return s.done()

@@ -17,6 +17,10 @@ type slotKey struct {
 
 func (a *allocation) slotKey() slotKey { return slotKey{a.job, a.task, a.slot, a.id} }
 
+func (k slotKey) sameSlot(o slotKey) bool {
+	return k.job == o.job && k.task == o.task && k.slot == o.slot
+}
+
 func slotLess(a, b slotKey) bool {
 	switch {
 	case a.job != b.job:
@@ -31,8 +35,9 @@ func slotLess(a, b slotKey) bool {
 
 // newest returns the ID of the newest allocation in the given slot, or 0 if there is none.
 func (t *allocationTables) newest(job, task, slot uint32) (id api.ID) {
-	rowtree.Direct(t.bySlot).Descend(slotKey{job, task, slot, ^api.ID(0)}, func(k slotKey) bool {
-		if k.job == job && k.task == task && k.slot == slot {
+	last := slotKey{job, task, slot, ^api.ID(0)}
+	rowtree.Direct(t.bySlot).Descend(last, func(k slotKey) bool {
+		if k.sameSlot(last) {
 			id = k.id
 		}
 		return false
@@ -49,8 +54,9 @@ func (t *allocationTables) markFollowed(a allocation) {
 // ofSlot returns a slot's allocations, oldest first.
 func (t *allocationTables) ofSlot(job, task, slot uint32) []allocation {
 	var out []allocation
-	rowtree.Direct(t.bySlot).Ascend(slotKey{job, task, slot, 0}, func(k slotKey) bool {
-		if k.job != job || k.task != task || k.slot != slot {
+	first := slotKey{job, task, slot, 0}
+	rowtree.Direct(t.bySlot).Ascend(first, func(k slotKey) bool {
+		if !k.sameSlot(first) {
 			return false
 		}
 		a, _ := t.get(k.id)

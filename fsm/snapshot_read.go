@@ -93,7 +93,10 @@ func (src *snapshotReader) section(tag uint8, row func(*reader)) error {
 		if err != nil {
 			return err
 		}
-		for r := newReader(block); row != nil && (len(r.B) > 0 || r.Err != nil); {
+		if row == nil {
+			continue
+		}
+		for r := newReader(block); len(r.B) > 0 || r.Err != nil; {
 			row(&r)
 			if r.Err != nil {
 				return fmt.Errorf("section %d: %w", tag, r.Err)
@@ -233,7 +236,7 @@ func (l *loader) begin() {
 func (l *loader) end() {
 	load(l.allocations.bySlot, l.bySlot, slotLess)
 	for i := 1; i < len(l.bySlot); i++ {
-		if older, k := l.bySlot[i-1], l.bySlot[i]; older.job == k.job && older.task == k.task && older.slot == k.slot {
+		if older := l.bySlot[i-1]; older.sameSlot(l.bySlot[i]) {
 			a, _ := l.allocations.get(older.id)
 			l.allocations.markFollowed(a)
 		}
@@ -312,7 +315,7 @@ func (s *state) recountSurplus() {
 	var slot slotKey
 	rows := 0
 	s.allocations.bySlot.Scan(func(k slotKey) bool {
-		if k.job != slot.job || k.task != slot.task || k.slot != slot.slot {
+		if !k.sameSlot(slot) {
 			slot, rows = slotKey{job: k.job, task: k.task, slot: k.slot}, 0
 		}
 		rows++

@@ -75,7 +75,8 @@ func (s *state) stop(j *job, stop model.Stop) bool {
 func (s *state) skipDelayOfStopping(j *job) {
 	var leaving []allocation
 	s.eachOfJob(j.handle, func(a allocation) bool {
-		if a.live() && a.desired == api.DesiredStop && !a.skipShutdownDelay {
+		stopping := a.live() && a.desired == api.DesiredStop
+		if stopping && !a.skipShutdownDelay {
 			leaving = append(leaving, a)
 		}
 		return true
@@ -108,7 +109,8 @@ func (s *state) stopJob(b *StopJob, who string) Result {
 		return refused(s.index, noJob(b.Name))
 	}
 	r := s.done()
-	if old.Stopped && (old.SkipShutdownDelay || !b.NoShutdownDelay) {
+	dropsDelay := b.NoShutdownDelay && !old.SkipShutdownDelay
+	if old.Stopped && !dropsDelay {
 		r.Evaluation = s.counters(row.handle).open
 		return r
 	}

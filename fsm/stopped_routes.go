@@ -14,7 +14,10 @@ const maxStoppedRouteBytes = 2 << 20
 
 // StoppedRoutes returns the routes of stopped jobs, for which edges show an error page. A stopped job only keeps its
 // hosts for its namespace, so a route is left out if a running job, or one that was submitted later, has the same
-// pattern. Nothing else ends a restriction.
+// pattern. It is also left out if the web UI has its host.
+//
+// In all other cases, a restricted route stays in the list, whatever its size or another job's TLS setting. Without it,
+// a broader route that has no restriction could get its requests.
 func (s *Snapshot) StoppedRoutes() (out []model.JobRoute) {
 	stopped := slices.DeleteFunc(s.routes.Items(), func(row routeRow) bool { return len(row.stopped) == 0 })
 	if len(stopped) == 0 {

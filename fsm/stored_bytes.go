@@ -96,8 +96,10 @@ func (t *tables) checkStoredRun(parent *api.Job) error {
 func (t *tables) checkRoomForResults(parent *api.Job) error {
 	namespace := parent.RootNamespace()
 	used, limit := t.stored.of(namespace), t.storedLimit(namespace)
-	if used <= limit/10*9 || parent.Parameterized == nil ||
-		cmp.Or(parent.Parameterized.Keep, api.DefaultKeep) <= launch.KeptChildren {
+	if used <= limit/10*9 || parent.Parameterized == nil {
+		return nil
+	}
+	if cmp.Or(parent.Parameterized.Keep, api.DefaultKeep) <= launch.KeptChildren {
 		return nil
 	}
 	if kept := t.jobs.launches.Count(parent.Name, launch.Finished); kept > launch.KeptChildren {
@@ -126,8 +128,7 @@ func (t *tables) checkStoredWithin(namespace api.Root, n, limit int64) error {
 func (t *tables) CheckStoredJobs(jobs ...*api.Job) error {
 	added := map[api.Root]int64{}
 	for _, j := range jobs {
-		old := t.currentJob(j.Name)
-		if old != nil && !old.Stopped && api.SpecEqual(old, j) && !t.retries(old, j, api.CauseRegister) {
+		if t.changesNothing(t.currentJob(j.Name), j, api.CauseRegister) {
 			continue
 		}
 		added[j.RootNamespace()] += rowBytes(j)

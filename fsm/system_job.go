@@ -9,7 +9,8 @@ import (
 // updateSystemJobs maintains the set of jobs to evaluate when a node becomes available. Stopped jobs are excluded. So
 // are child jobs, which only run on the nodes that existed at launch time.
 func (s *state) updateSystemJobs(j *job) {
-	if j.everyNode() && !j.current().Stopped && !j.current().Launches() && j.current().Parent == "" {
+	needsNodes := j.everyNode() && !j.current().Stopped && !j.current().Launches()
+	if needsNodes && j.current().Parent == "" {
 		s.systemJobs.Set(j.name)
 	} else {
 		s.systemJobs.Delete(j.name)

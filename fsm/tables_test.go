@@ -141,12 +141,14 @@ func sharesMemory(a, b reflect.Value) bool {
 // compared, because a restore assigns new handles to names.
 func summary(v reflect.Value) string {
 	rows := 0
-	switch tree, isTree := v.Interface().(interface{ Len() int }); {
+	tree, isTree := v.Interface().(interface{ Len() int })
+	switch {
 	case v.Kind() == reflect.Slice || v.Kind() == reflect.Map:
 		rows = v.Len()
 	case v.Kind() != reflect.Pointer && v.Kind() != reflect.Interface:
 		return fmt.Sprint(v)
 	case v.IsNil():
+		rows = 0
 	case isTree:
 		rows = tree.Len()
 	default:

@@ -41,11 +41,13 @@ func (b *TagVersion) apply(s *state, _ string) Result {
 	for i := range row.versions {
 		tags += len(row.versions[i].job.Tags)
 	}
-	if !b.Remove && had < 0 && tags >= api.MaxTags {
+	isNew := !b.Remove && had < 0
+	if isNew && tags >= api.MaxTags {
 		return refused(s.index, api.Errorf(api.CodeConflict,
 			"job %.80q has reached the limit of %d tags. Remove a tag first", b.Name, tags))
 	}
-	if had >= 0 && (b.Remove || had != to) {
+	changed := b.Remove || had != to
+	if had >= 0 && changed {
 		without := *row.versions[had].job
 		without.Tags = slices.DeleteFunc(slices.Clone(without.Tags), func(tag string) bool { return tag == b.Tag })
 		row = s.replaceVersion(row, had, &without)
@@ -58,7 +60,7 @@ func (b *TagVersion) apply(s *state, _ string) Result {
 	}
 	r := s.done()
 	version := row.versions[to].job.Version
-	r.Registered = []RegisteredJob{{Name: row.name, Version: version, Changed: b.Remove || had != to}}
+	r.Registered = []RegisteredJob{{Name: row.name, Version: version, Changed: changed}}
 	switch {
 	case b.Remove:
 		s.emit(model.Event{Type: model.EventTagged, Job: row.name, Version: version, By: s.by,

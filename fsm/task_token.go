@@ -40,7 +40,10 @@ func (t *tables) tokenHolders(j *job) (holders []allocation) {
 		return nil
 	}
 	t.eachOfJob(j.handle, func(a allocation) bool {
-		if task := t.taskOf(&a); task != nil && task.API != nil && (a.wanted() || a.phase == api.PhaseLost) {
+		if task := t.taskOf(&a); task == nil || task.API == nil {
+			return true
+		}
+		if a.wanted() || a.phase == api.PhaseLost {
 			holders = append(holders, a)
 		}
 		return true

@@ -17,7 +17,10 @@ func (t *tables) persistTimeline(k *snapshotWriter) {
 func (s *state) restoreTimeline(r *reader) {
 	number, m := r.Uvarint(), &model.TimelineEntry{}
 	r.json(m)
-	if r.Err == nil && (s.jobs.get(m.Job).current() == nil || !s.timeline.Load(number, m)) {
+	if r.Err != nil {
+		return
+	}
+	if !s.isJob(m.Job) || !s.timeline.Load(number, m) {
 		r.Fail("timeline entry %d for job %q is out of order or refers to an unknown job", number, m.Job)
 	}
 }

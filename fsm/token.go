@@ -33,7 +33,8 @@ type RevokeTokens struct {
 
 func (b *RevokeTokens) apply(s *state, _ string) Result {
 	for _, t := range s.tokens.Items() {
-		if t.Subject() == b.Subject && (b.ID == "" || b.ID == t.ID) {
+		selected := b.ID == "" || b.ID == t.ID
+		if t.Subject() == b.Subject && selected {
 			s.deleteToken(t)
 		}
 	}
@@ -45,7 +46,9 @@ func (b *RevokeTokens) apply(s *state, _ string) Result {
 type RenewLogin struct{ ID string }
 
 func (b *RenewLogin) apply(s *state, _ string) Result {
-	if t, ok := s.tokens.Get(tokenKey(b.ID)); ok && t.Kind == api.TokenLogin && !t.Expired(s.time()) {
+	t, ok := s.tokens.Get(tokenKey(b.ID))
+	isLogin := ok && t.Kind == api.TokenLogin
+	if isLogin && !t.Expired(s.time()) {
 		t.Expires = s.time().Add(api.LoginLifetime)
 		s.putToken(t)
 	}
@@ -113,8 +116,9 @@ func (b *IssueToken) apply(s *state, _ string) Result {
 	var invitation *StoredToken
 	for _, old := range s.tokens.Items() {
 		sameHolder := old.Kind == t.Kind && old.Name == t.Name
+		sameRequest := t.RequestID != "" && old.RequestID == t.RequestID
 		switch {
-		case !s.tokenValid(old, s.time()), sameHolder && t.RequestID != "" && old.RequestID == t.RequestID:
+		case !s.tokenValid(old, s.time()), sameHolder && sameRequest:
 			obsolete = append(obsolete, old)
 		case old.ID == b.Invitation && old.Kind == exchangedFor(t.Kind):
 			obsolete = append(obsolete, old)

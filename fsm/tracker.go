@@ -31,7 +31,10 @@ func (s *Snapshot) RescheduleHistory(id api.ID) model.RescheduleHistory {
 		EndedAt: last.modifiedAt}
 	for _, a := range slices.Backward(s.allocations.ofSlot(last.job, last.task, last.slot)) {
 		failed := a.phase == api.PhaseFailed && a.failure.AvoidsNode() && a.desired == api.DesiredRun
-		if node := s.names[a.node]; failed && a.version == last.version && !slices.Contains(history.FailedNodes, node) {
+		if !failed || a.version != last.version {
+			continue
+		}
+		if node := s.names[a.node]; !slices.Contains(history.FailedNodes, node) {
 			history.FailedNodes = append(history.FailedNodes, node)
 		}
 	}

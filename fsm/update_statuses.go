@@ -25,7 +25,8 @@ func (b *UpdateStatuses) apply(s *state, _ string) Result {
 		for i := range report.Statuses {
 			st := &report.Statuses[i]
 			a, ok := s.allocations.get(st.ID)
-			if !known || !ok || a.node != node.handle {
+			onNode := known && ok && a.node == node.handle
+			if !onNode {
 				r.Unknown = append(r.Unknown, st.ID)
 				if st.Phase.Terminal() {
 					s.dropOrphans(func(o Orphan) bool { return o.ID == st.ID && o.NodeID == report.Node })
@@ -44,8 +45,10 @@ func (b *UpdateStatuses) apply(s *state, _ string) Result {
 // outdated reports whether a status is stale or a duplicate. It also rejects PhaseLost, which only the state machine
 // can set.
 func outdated(a *allocation, st *model.AllocationStatus) bool {
-	return !a.live() || st.Seq <= a.seq || st.Phase >= api.PhaseLost ||
-		model.ProgressLess(st.Restarts, st.Phase, a.restarts, a.phase)
+	if !a.live() || st.Phase >= api.PhaseLost {
+		return true
+	}
+	return st.Seq <= a.seq || model.ProgressLess(st.Restarts, st.Phase, a.restarts, a.phase)
 }
 
 func (s *state) applyStatus(old allocation, st *model.AllocationStatus) {
@@ -103,11 +106,17 @@ func startAdvanced(old, a *allocation, before, message api.Reason) bool {
 	if old.started != 0 || !a.wanted() || a.restarts > maxProgressRestarts {
 		return false
 	}
-	if old.phase == api.PhasePending && a.phase == api.PhasePreparing && old.progressAt == 0 {
+	beganPreparing := old.phase == api.PhasePending && a.phase == api.PhasePreparing
+	if beganPreparing && old.progressAt == 0 {
 		return true // It may have waited long for its predecessor to stop.
 	}
-	return a.started != 0 || (a.phase == api.PhasePreparing && message != before &&
-		reason.Has(reason.Join(before, message), reason.Progress, reason.AwaitTurn, reason.Hook))
+	if a.started != 0 {
+		return true
+	}
+	if a.phase != api.PhasePreparing || message == before {
+		return false
+	}
+	return reason.Has(reason.Join(before, message), reason.Progress, reason.AwaitTurn, reason.Hook)
 }
 
 // encodeReports encodes the statuses column by column, because grouping similar values improves compression.

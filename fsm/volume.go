@@ -148,8 +148,11 @@ func (s *Snapshot) OwnLabel(name string, l api.VolumeLabel) api.VolumeLabel {
 		return v.VolumeLabel
 	}
 	for j := range s.Jobs() { // The volume may have ended with its last copy.
+		if j.Stopped || j.Namespace() != namespace {
+			continue
+		}
 		for _, r := range j.ForSlot(l.Slot).WrittenVolumes() {
-			if !j.Stopped && j.Namespace() == namespace && r.Source == name && r.Kind == api.VolumeOwn {
+			if r.Source == name && r.Kind == api.VolumeOwn {
 				return r.Label(j)
 			}
 		}
@@ -157,14 +160,19 @@ func (s *Snapshot) OwnLabel(name string, l api.VolumeLabel) api.VolumeLabel {
 	return l
 }
 
-// labeled returns the volume that a label means on a node, or a new one that has yet to be stored.
+// labeled returns the volume that a directory's name and label refer to, or a new one that has
+// yet to be stored.
 func (s *state) labeled(node, name string, l api.VolumeLabel) api.Volume {
 	candidates := s.volumes.at(node, name)
 	if l.Kind != api.VolumePerNode {
 		candidates = s.volumes.named(name, l.Kind)
 	}
 	v := firstVolume(candidates, func(v *api.Volume) bool {
-		return v.Kind == l.Kind && (l.Kind != api.VolumeOffered || (v.Owner == l.Owner && v.Slot == l.Slot))
+		if v.Kind != l.Kind {
+			return false
+		}
+		sameSlot := v.Owner == l.Owner && v.Slot == l.Slot
+		return l.Kind != api.VolumeOffered || sameSlot
 	})
 	if v.ID == "" {
 		return s.newVolume(node, name, l)
@@ -172,7 +180,8 @@ func (s *state) labeled(node, name string, l api.VolumeLabel) api.Volume {
 	return v
 }
 
-// homeless is like labeled for data that needs a home. Two tasks of one job may each have a directory of the same name.
+// homeless is like labeled, but returns a new volume instead of an offered one that already has a home.
+// Two tasks of one job may each have a directory of the same name.
 func (s *state) homeless(node, name string, l api.VolumeLabel) api.Volume {
 	if v := s.labeled(node, name, l); v.Home() == nil || l.Kind != api.VolumeOffered {
 		return v
@@ -193,7 +202,9 @@ func (s *state) stepVolume(old api.Volume, e volume.Event) api.Volume {
 	}
 	s.volumes.set(v)
 	s.followHome(&v)
-	if was, is := old.Home(), v.Home(); was != nil && is != nil && is.State != api.CopyPending {
+	was, is := old.Home(), v.Home()
+	hasCreatedHome := is != nil && is.State != api.CopyPending
+	if was != nil && hasCreatedHome {
 		s.moveBackups(VolumeCopy{VolumeKey{was.NodeID, v.Name}, was.ID},
 			VolumeCopy{VolumeKey{is.NodeID, v.Name}, is.ID})
 		if was.NodeID != is.NodeID {
@@ -232,7 +243,11 @@ func (c *ReleaseVolume) apply(s *state, _ string) Result {
 	s.noteCopies(c.Node, false)
 	// Blocked evaluations would be retried anyway, but they would still report their original cause.
 	for _, b := range slices.CompactFunc(bound, func(a, b api.VolumeBinding) bool { return a.Job == b.Job }) {
-		if j := s.jobs.get(b.Job); j != nil && !s.fullyStopped(j) && s.counters(j.handle).open != 0 {
+		j := s.jobs.get(b.Job)
+		if j == nil || s.fullyStopped(j) {
+			continue
+		}
+		if s.counters(j.handle).open != 0 {
 			s.evaluate(j, api.CauseRelease, "", nil)
 		}
 	}

@@ -206,7 +206,8 @@ type RecordVolumeBackup struct {
 func (c *RecordVolumeBackup) apply(s *state, _ string) Result {
 	v, _ := s.BackedUpVolume(c.VolumeCopy)
 	old, ok := v.Store(c.To)
-	if !ok || v.Lineage != c.Lineage || v.Restore != c.Restore {
+	sameData := v.Lineage == c.Lineage && v.Restore == c.Restore
+	if !ok || !sameData {
 		return refused(s.index, api.Errorf(api.CodeConflict, "volume %s was moved, released or replaced", c.Volume))
 	}
 	r := c.Results
@@ -222,7 +223,8 @@ func (c *RecordVolumeBackup) apply(s *state, _ string) Result {
 			store.finishLast(c.LastFor, s.time())
 		}
 	})
-	if (r.LastID != old.LastID || r.Damage != old.Damage) && s.VolumeData(c.NodeID, c.Volume).Lost {
+	backupChanged := r.LastID != old.LastID || r.Damage != old.Damage
+	if backupChanged && s.VolumeData(c.NodeID, c.Volume).Lost {
 		s.resourcesFreed() // The advice in the slot's blocked evaluation depends on whether there is a good backup.
 	}
 	return s.done()
@@ -245,8 +247,11 @@ func (s *state) moveBackups(from, to VolumeCopy) {
 	v.VolumeCopy = to
 	s.putBackedUp(v)
 	n, _ := s.nodes.get(to.NodeID)
-	if found := n.node.Volume(to.Volume); found != nil && !slices.Contains(n.node.MovingVolumes, to.Volume) &&
-		cmp.Or(found.Restore, v.Restore) != v.Restore { // It was restored after the cluster's snapshot.
+	found := n.node.Volume(to.Volume)
+	if found == nil || slices.Contains(n.node.MovingVolumes, to.Volume) {
+		return
+	}
+	if found.Restore != "" && found.Restore != v.Restore { // It was restored after the cluster's snapshot.
 		s.restartBackups(v, found.Restore, VolumeBackupResults{})
 	}
 }

@@ -83,7 +83,7 @@ func (t *volumeTables) on(node, name string) (all []api.VolumeBinding) {
 	return all
 }
 
-// unbound reports whether on would return nothing.
+// unbound reports whether no slot is bound to a node's directory.
 func (t *volumeTables) unbound(node, name string) bool {
 	v := t.homeAt(node, name)
 	return v.ID == "" || v.Kind == api.VolumePerNode
@@ -166,7 +166,8 @@ func (s *state) bind(job *api.Job, p *model.Placement) {
 		case job.Parent != "" || !use.Unused:
 			b.Use = use
 		}
-		if bound && v.Kind == api.VolumeOwn && owner.Task(old.Task) == nil { // The task was renamed.
+		taskRenamed := bound && owner.Task(old.Task) == nil
+		if taskRenamed && v.Kind == api.VolumeOwn {
 			s.volumes.remove(bindingOf(old))
 		}
 		if b.Job == v.Owner {

@@ -55,14 +55,16 @@ func (s *state) noteCopy(n *api.Node, found *api.NodeVolume, restored bool) api.
 	if home := v.Home(); home != nil && home.State == api.CopyCurrent { // A successor may have been emptied since.
 		at, _ := s.nodes.get(home.NodeID)
 		held := at.node.Volume(v.Name)
-		if held != nil && held.Emptied && !slices.Contains(at.node.MovingVolumes, v.Name) {
+		emptied := held != nil && held.Emptied
+		if emptied && !slices.Contains(at.node.MovingVolumes, v.Name) {
 			v = s.stepVolume(v, volume.Seen{Node: placeOf(at.node), Record: held.CopyRecord})
 		}
 	}
 	if v.On(n.ID, api.CopyMissing) != nil {
 		s.stopWithoutData(n.ID)
 	}
-	if v.ID != "" && (found.Label != v.VolumeLabel || v.On(n.ID, api.CopyReplaced) != nil) {
+	needsUpdate := found.Label != v.VolumeLabel || v.On(n.ID, api.CopyReplaced) != nil
+	if v.ID != "" && needsUpdate {
 		s.touch(WatchKey{Table: TableVolumes}) // The leader has something to tell the node.
 	}
 	return v
@@ -146,11 +148,20 @@ func (s *state) takeCopy(n *api.Node, found *api.NodeVolume, isNew bool) {
 			copies = append([]api.Copy{*home}, copies...)
 		}
 		for _, c := range copies {
-			if !found.Continues(c.ID) || c.State == api.CopyIncoming || s.VolumeAt(n.ID, v.Name).ID != "" {
+			if !found.Continues(c.ID) || c.State == api.CopyIncoming {
 				continue
 			}
+			if s.VolumeAt(n.ID, v.Name).ID != "" {
+				continue // The directory is a volume's home already.
+			}
 			old, known := s.nodes.get(c.NodeID)
-			if (known && sameDirectory(old.node, n, found)) || (!known && isNew && c.NodeName == n.Name) {
+			var sameMachine bool
+			if known {
+				sameMachine = sameDirectory(old.node, n, found)
+			} else {
+				sameMachine = isNew && c.NodeName == n.Name
+			}
+			if sameMachine {
 				s.stepVolume(v, volume.Rejoined{Copy: c, As: placeOf(n)})
 				s.forgetCopy(c.NodeID, n, found)
 				return
@@ -160,9 +171,11 @@ func (s *state) takeCopy(n *api.Node, found *api.NodeVolume, isNew bool) {
 }
 
 func sameDirectory(old, n *api.Node, found *api.NodeVolume) bool {
+	if old.ID == n.ID || old.Address != n.Address {
+		return false
+	}
 	had := old.Volume(found.Name)
-	return old.ID != n.ID && old.Address == n.Address && had != nil && had.Path == found.Path &&
-		found.Continues(had.ID)
+	return had != nil && had.Path == found.Path && found.Continues(had.ID)
 }
 
 // forgetCopy takes a directory from the report of a machine's old identity, where it would look like a second copy.

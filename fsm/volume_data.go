@@ -51,7 +51,8 @@ func (t *tables) VolumeData(node, volume string) api.VolumeData {
 	if row, ok := t.nodes.get(node); ok {
 		v := row.node.Volume(volume)
 		d.NodeName = row.node.Name
-		d.Lost = row.node.Status == api.NodeDown || b.State == api.CopyMissing || (v == nil && b.State == "")
+		unknown := v == nil && b.State == ""
+		d.Lost = row.node.Status == api.NodeDown || b.State == api.CopyMissing || unknown
 		if v != nil {
 			d.Size = v.Size
 		}
@@ -64,7 +65,10 @@ func (t *tables) mainBinding(bound []api.VolumeBinding) api.VolumeBinding {
 	owns := func(b api.VolumeBinding) bool { return b.Job == b.Label.Owner }
 	for _, b := range bound {
 		j := t.currentJob(b.Job).ForSlot(b.Slot)
-		if owns(b) && j != nil && j.Task(b.Task) != nil && j.Task(b.Task).Writes(b.Volume) {
+		if !owns(b) || j == nil {
+			continue
+		}
+		if task := j.Task(b.Task); task != nil && task.Writes(b.Volume) {
 			return b
 		}
 	}
@@ -75,7 +79,10 @@ func (t *tables) mainBinding(bound []api.VolumeBinding) api.VolumeBinding {
 // bound to.
 func (s *Snapshot) DataOnNode(n *api.Node) (out []api.VolumeData) {
 	for _, v := range n.Volumes {
-		if !v.System && !v.Empty && (v.Made != nil || !s.volumes.unbound(n.ID, v.Name)) {
+		if v.System || v.Empty {
+			continue
+		}
+		if v.Made != nil || !s.volumes.unbound(n.ID, v.Name) {
 			out = append(out, s.VolumeData(n.ID, v.Name))
 		}
 	}

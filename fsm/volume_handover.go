@@ -53,7 +53,8 @@ func (t *tables) checkHandover(c *HandOverVolume, all []api.Volume) error {
 	}
 	if v := firstVolume(t.ownedAs(c.To, c.Source), func(v *api.Volume) bool { return v.Home() != nil }); v.ID != "" {
 		home, verb := v.Home(), "delete"
-		if home.State != api.CopyCurrent || !t.controls(home.NodeID) || t.onHost(home.NodeID, v.Name) {
+		reachable := home.State == api.CopyCurrent && t.controls(home.NodeID)
+		if !reachable || t.onHost(home.NodeID, v.Name) {
 			verb = "release"
 		}
 		return api.Errorf(api.CodeConflict, "job %q already has the volume %s. If you don't need that one, first run 'cube volume %s -node %s %[2]s'", c.To, v.Name, verb, home.NodeName)
@@ -74,7 +75,10 @@ func (t *tables) checkStopped(c *HandOverVolume, all []api.Volume) error {
 		for _, r := range j.WrittenVolumes() {
 			goesAlong := slices.ContainsFunc(all, func(v api.Volume) bool { return v.Name == r.Source })
 			waitsForIt := name == c.To && goesAlong
-			if !j.Stopped && !waitsForIt && (goesAlong || r.AsDeclared() == c.Source) {
+			if j.Stopped || waitsForIt {
+				continue
+			}
+			if goesAlong || r.AsDeclared() == c.Source {
 				return api.Errorf(api.CodeConflict, "job %q is using volume %s: first run 'cube task stop %[1]s'", name, r.Source)
 			}
 		}
@@ -85,14 +89,22 @@ func (t *tables) checkStopped(c *HandOverVolume, all []api.Volume) error {
 // onHost reports whether a node's configuration has the volume.
 func (t *tables) onHost(node, name string) bool {
 	n, ok := t.nodes.get(node)
-	return ok && n.node.Volume(name) != nil && n.node.Volume(name).Made == nil
+	if !ok {
+		return false
+	}
+	v := n.node.Volume(name)
+	return v != nil && v.Made == nil
 }
 
 // cameFrom reports whether a binding's job came from the file or the set of j, and is no longer in it.
 func (c *RegisterJobs) cameFrom(j *api.Job, b api.VolumeBinding) bool {
-	sameOrigin := (j.File != "" && b.Use.File == j.File) || (c.Set != "" && b.Use.Set == c.Set)
-	return sameOrigin && api.NamespaceOf(b.Job) == j.Namespace() &&
-		!slices.ContainsFunc(c.Jobs, func(o *api.Job) bool { return o.Name == b.Job })
+	sameFile := j.File != "" && b.Use.File == j.File
+	sameSet := c.Set != "" && b.Use.Set == c.Set
+	if !sameFile && !sameSet {
+		return false
+	}
+	isOwner := func(o *api.Job) bool { return o.Name == b.Job }
+	return api.NamespaceOf(b.Job) == j.Namespace() && !slices.ContainsFunc(c.Jobs, isOwner)
 }
 
 // newlyWritten returns the requests of j for the volumes that its current version doesn't write to.

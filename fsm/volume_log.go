@@ -62,7 +62,8 @@ type RecordVolumeLog struct {
 func (c *RecordVolumeLog) apply(s *state, _ string) Result {
 	v, _ := s.BackedUpVolume(c.VolumeCopy)
 	_, ok := v.Store(c.To)
-	if !ok || v.Lineage != c.Lineage || v.Restore != c.Restore {
+	sameData := v.Lineage == c.Lineage && v.Restore == c.Restore
+	if !ok || !sameData {
 		return refused(s.index, api.Errorf(api.CodeConflict, "volume %s was moved, released or replaced", c.Volume))
 	}
 	l := c.Log

@@ -29,8 +29,11 @@ func (t *tables) mountOf(j *api.Job, bound []api.VolumeBinding) (m mount) {
 		mounts := task.UseOf(bound[0].Volume).Mounts
 		own := slices.DeleteFunc(slices.Clone(bound), func(b api.VolumeBinding) bool {
 			o, ok := t.volumes.of(j, task.Name, b.Slot, b.Volume)
+			if !ok {
+				return false
+			}
 			hasItsOwn := o.Task == task.Name && o.Task != b.Task && !o.Use.Unused
-			return ok && (o.NodeID != b.NodeID || hasItsOwn)
+			return o.NodeID != b.NodeID || hasItsOwn
 		})
 		if len(mounts) > 0 && len(own) > 0 {
 			m.tasks = append(m.tasks, task)
@@ -42,10 +45,12 @@ func (t *tables) mountOf(j *api.Job, bound []api.VolumeBinding) (m mount) {
 	return m
 }
 
-// hasInstance reports whether a task's count reaches one of the slots. Zero is a stop, which leaves the data as it is.
+// hasInstance reports whether a task's count includes one of the bound slots. A count of zero only stops the task, so
+// it keeps the bindings that it has used.
 func hasInstance(t *api.Task, bound []api.VolumeBinding) bool {
 	return slices.ContainsFunc(bound, func(b api.VolumeBinding) bool {
-		return int(b.Slot) < t.Count || (t.Count == 0 && !b.Use.Unused)
+		stopped := t.Count == 0 && !b.Use.Unused
+		return int(b.Slot) < t.Count || stopped
 	})
 }
 
@@ -58,8 +63,13 @@ func (m mount) use() api.VolumeUse {
 // changesTasks reports whether a job may use its volumes in a new way. Stopping and purging leave them as they are.
 // A restart counts, because it also replaces the instances that a failed deployment has left on an older version.
 func changesTasks(old, next *api.Job) bool {
-	return next != nil && !next.Stopped && next.Parent == "" &&
-		(old == nil || old.Stopped || old.Version != next.Version || !slices.Equal(old.Tasks, next.Tasks))
+	if next == nil || next.Stopped || next.Parent != "" {
+		return false
+	}
+	if old == nil || old.Stopped {
+		return true
+	}
+	return old.Version != next.Version || !slices.Equal(old.Tasks, next.Tasks)
 }
 
 // noteMounts makes a job's bindings remember how its current version uses them.
@@ -107,8 +117,11 @@ func withBackupsOf(j, other *api.Job) []*api.Task {
 		}
 	}
 	for _, r := range j.WrittenVolumes() {
-		if kept := missing[r.Source]; kept != nil && r.Backup != nil &&
-			(kept.Continuous == "" || r.Backup.Continuous != "") {
+		kept := missing[r.Source]
+		if kept == nil || r.Backup == nil {
+			continue
+		}
+		if kept.Continuous == "" || r.Backup.Continuous != "" {
 			delete(missing, r.Source)
 		}
 	}

@@ -143,11 +143,12 @@ func (t *tables) VolumeMoveMayAdvance(m *api.VolumeMove, to api.VolumeMoveStage)
 		// The source node must be ready. If the node is down, its instances may still be writing to the volume even
 		// though they are marked lost.
 		n, ok := t.nodes.get(m.From)
-		return m.Undecided() && ok && n.node.Status == api.NodeReady &&
-			t.volumeUsers(n.handle)[m.Volume.Name] == api.VolumeUsers{}
+		sourceReady := ok && n.node.Status == api.NodeReady
+		return m.Undecided() && sourceReady && t.volumeUsers(n.handle)[m.Volume.Name] == api.VolumeUsers{}
 	case api.MoveSwitched:
 		n, ok := t.nodes.get(m.To)
-		return m.Stage == api.MoveCopying && ok && n.node.Status == api.NodeReady && n.node.Volume(m.Volume.Name) != nil
+		targetReady := ok && n.node.Status == api.NodeReady
+		return m.Stage == api.MoveCopying && targetReady && n.node.Volume(m.Volume.Name) != nil
 	case api.MoveComplete:
 		return m.Stage == api.MoveSwitched
 	case api.MoveReverting:
@@ -287,9 +288,12 @@ func (t *tables) checkUsersCanFollow(from, name string) error {
 	for _, b := range t.volumes.on(from, name) {
 		j := t.currentJob(b.Job)
 		for _, h := range t.hostBindingsOfJob(b.Job) {
-			bothUsed := !h.Unused && !b.Use.Unused
-			sameNode := (j != nil && j.Together) || (h.Task == b.Task && h.Slot == b.Slot)
-			if bothUsed && sameNode && h.NodeID == from {
+			if h.Unused || b.Use.Unused || h.NodeID != from {
+				continue
+			}
+			together := j != nil && j.Together
+			sameSlot := h.Task == b.Task && h.Slot == b.Slot
+			if together || sameSlot {
 				return api.Errorf(api.CodeConflict, "%s could not follow the volume, because it has written to %s on %s. Copy those files if you need them, and run 'cube volume release -node %[3]s %[2]s'", h.Instance(), h.Source, h.NodeName)
 			}
 		}

@@ -56,11 +56,16 @@ func (t *tables) checkRestore(c *RestoreVolume) error {
 		return noNode(c.To)
 	}
 	for _, m := range t.volumes.moves {
-		if m.Stage == api.MoveReverting && m.To != c.To && !t.controls(m.To) {
+		revertsElsewhere := m.Stage == api.MoveReverting && m.To != c.To
+		if revertsElsewhere && !t.controls(m.To) {
 			continue // It has failed, and only waits to delete its temporary files on a lost node.
 		}
+		if m.Volume.Name != name {
+			continue
+		}
 		sameData := m.Backup != nil && m.Backup.Lineage == c.Backup.Lineage && m.Undecided()
-		if m.Volume.Name == name && (sameData || m.Locks(c.To) || (c.From != "" && m.Locks(c.From))) {
+		locksSource := c.From != "" && m.Locks(c.From)
+		if sameData || m.Locks(c.To) || locksSource {
 			return t.moveInTheWay(m)
 		}
 	}
@@ -80,10 +85,14 @@ func (t *tables) checkRestore(c *RestoreVolume) error {
 // checkOverwrite returns an error if the destination has a volume that the restore must leave alone.
 func (t *tables) checkOverwrite(c *RestoreVolume, to *api.Node) error {
 	name := c.Volume.Name
-	switch v := to.Volume(name); {
-	case c.From != c.To && !t.volumes.unbound(c.To, name):
+	if c.From != c.To && !t.volumes.unbound(c.To, name) {
 		return api.Errorf(api.CodeConflict, "node %[1]s already has a volume named %[2]s that is used by other instances. See 'cube volume status %[2]s'", to.Name, name)
-	case v == nil:
+	}
+	v := to.Volume(name)
+	if v == nil {
+		return nil
+	}
+	switch {
 	case !v.Namespaces.Allows(api.NamespaceOf(c.Backup.Job)):
 		return api.Errorf(api.CodeConflict, "node %s already has a volume named %s for another namespace", to.Name,
 			name)
@@ -100,7 +109,10 @@ func (t *tables) checkNoLiveData(node, volume string) error {
 		return nil
 	}
 	v := n.node.Volume(volume)
-	if v == nil || (v.Empty && (v.Emptied || t.volumeUsers(n.handle)[volume].Writers == 0)) {
+	if v == nil {
+		return nil
+	}
+	if v.Empty && (v.Emptied || t.volumeUsers(n.handle)[volume].Writers == 0) {
 		return nil
 	}
 	return api.Errorf(api.CodeConflict, "volume %s on node %s now has data or is in use: run the command again",
@@ -109,8 +121,11 @@ func (t *tables) checkNoLiveData(node, volume string) error {
 
 // CheckDisplaced returns an error if what the user has agreed to for a restore no longer holds.
 func (t *tables) CheckDisplaced(m *api.VolumeMove) error {
-	if err := checkHomeUnmoved(t.filling(m.To, m.Volume.Name), m); err != nil || m.From == "" || m.From == m.To {
+	if err := checkHomeUnmoved(t.filling(m.To, m.Volume.Name), m); err != nil {
 		return err
+	}
+	if m.From == "" || m.From == m.To {
+		return nil
 	}
 	from, ok := t.nodes.get(m.From)
 	down := !ok || from.node.Status == api.NodeDown
@@ -139,7 +154,11 @@ func checkHomeUnmoved(v api.Volume, m *api.VolumeMove) error {
 func (t *tables) mayTakeOver(m *api.VolumeMove, stage api.VolumeMoveStage) bool {
 	name := m.Volume.Name
 	to, _ := t.nodes.get(m.To)
-	if !t.controls(m.To) || t.CheckDisplaced(m) != nil || (m.From != "" && !m.Backup.Off && !t.controls(m.From)) {
+	if !t.controls(m.To) || t.CheckDisplaced(m) != nil {
+		return false
+	}
+	needsOldHome := m.From != "" && !m.Backup.Off
+	if needsOldHome && !t.controls(m.From) {
 		return false
 	}
 	if stage == api.MoveStopping {

@@ -79,7 +79,10 @@ func (t *tables) accountedFor(node string) bool {
 // unlockEnded is called when an allocation ends. One that is lost may well be running.
 func (s *state) unlockEnded(id api.ID, phase api.Phase) {
 	s.unlock(func(l api.WriteLock) bool {
-		return l.Allocation == id && (phase != api.PhaseLost || s.accountedFor(l.NodeID))
+		if l.Allocation != id {
+			return false
+		}
+		return phase != api.PhaseLost || s.accountedFor(l.NodeID)
 	})
 }
 
@@ -118,7 +121,8 @@ func (s *state) inheritLocks(n *api.Node) {
 		}
 	}
 	for _, old := range s.nodes.rows.Items() { // The old node looks ready for a while, and must not get a lock.
-		if old.id != n.ID && old.node.Name == n.Name && old.node.Machine() == n.Machine() {
+		sameMachine := old.node.Name == n.Name && old.node.Machine() == n.Machine()
+		if old.id != n.ID && sameMachine {
 			old.node = new(*old.node)
 			old.node.SharedDirectories = nil
 			s.putNode(old)

@@ -156,7 +156,8 @@ func (s *step) advance(m *model.Move) (evaluate bool) {
 	if m.InProgress() {
 		evaluate = s.update(m)
 	}
-	if m.Stage == api.MoveUndone || (m.Stage == api.MoveDropped && !m.BegunAt.IsZero()) {
+	droppedMidway := m.Stage == api.MoveDropped && !m.BegunAt.IsZero()
+	if m.Stage == api.MoveUndone || droppedMidway {
 		s.failed[m.To] = true
 	}
 	return evaluate
@@ -170,7 +171,8 @@ func (s *step) update(m *model.Move) (evaluate bool) {
 		m.Stage = api.MoveDone
 		m.EndedAt = s.now
 		s.changed = true
-	case !f.Running && f.OnTarget: // wait until the instance has stopped
+	case !f.Running && f.OnTarget:
+		return false // Wait until the instance has stopped.
 	case !f.Running:
 		s.drop(m, reason.MoveEnded.New())
 	case m.Stage == api.MoveUndone:
@@ -217,6 +219,8 @@ func (s *step) begin() (begun []int) {
 		if active >= s.next.Budget.MaxMoves || recent >= s.next.Budget.MaxMoves {
 			return begun
 		}
+		// An earlier move may have to make room on the target first.
+		leavesTarget := func(o model.Move) bool { return !o.Stage.Terminal() && o.From == m.To }
 		switch {
 		case f.Ended || !f.Running:
 			s.drop(m, reason.MoveEnded.New())
@@ -224,9 +228,7 @@ func (s *step) begin() (begun []int) {
 			s.drop(m, f.Blocked)
 		case f.TargetUnready:
 			s.drop(m, reason.MoveClosed.New(f.Target))
-		case slices.ContainsFunc(s.next.Moves[:i],
-			func(o model.Move) bool { return !o.Stage.Terminal() && o.From == m.To }):
-		default:
+		case !slices.ContainsFunc(s.next.Moves[:i], leavesTarget):
 			m.Stage = api.MoveActive
 			m.BegunAt = s.now
 			s.changed = true

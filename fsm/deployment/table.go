@@ -23,8 +23,13 @@ type key struct {
 // New returns an empty table.
 func New() Table {
 	return Table{
-		rows:   rowtree.NewMap[api.ID, *model.Deployment](),
-		byJob:  rowtree.NewDense(func(a, b key) bool { return a.job < b.job || (a.job == b.job && a.id < b.id) }),
+		rows: rowtree.NewMap[api.ID, *model.Deployment](),
+		byJob: rowtree.NewDense(func(a, b key) bool {
+			if a.job != b.job {
+				return a.job < b.job
+			}
+			return a.id < b.id
+		}),
 		active: rowtree.NewDense(func(a, b api.ID) bool { return a < b }),
 	}
 }

@@ -31,8 +31,8 @@ func Begin(id api.ID, j, before *api.Job, last *model.Deployment, who string, no
 	for _, t := range j.Tasks {
 		task := api.DeploymentTask{Task: t.Name, Desired: t.Count}
 		if before != nil {
-			old, untried := before.Task(t.Name), last != nil && last.Version == before.Version &&
-				last.Unpromoted(t.Name)
+			old := before.Task(t.Name)
+			untried := last != nil && last.Version == before.Version && last.Unpromoted(t.Name)
 			if old != nil && (untried || !api.SameInstance(old, t)) {
 				task.Canaries = t.Update.Canary
 			}
@@ -134,7 +134,10 @@ type Step struct {
 
 // Apply applies a step to a copy of the deployment and returns the copy, or nil if the step is stale.
 func Apply(old *model.Deployment, m *Step, f Inputs) *model.Deployment {
-	if old == nil || old.ModifyIndex != m.Seen || !old.Status.Active() || !f.Current {
+	if old == nil || old.ModifyIndex != m.Seen {
+		return nil
+	}
+	if !old.Status.Active() || !f.Current {
 		return nil
 	}
 	d := *old

@@ -80,7 +80,9 @@ func (t *Table) Launch(o *Request, parent *api.Job, jobs Jobs, now time.Time) (u
 	if note != "" {
 		last := parent.Launched
 		excused := o.Missed || reason.Has(note, reason.NotReleased) // A failed step is a problem of its own.
-		after.Launched.Blocked = !excused && last != nil && (last.Note != "" || due.Sub(last.Time) >= rareLaunch)
+		if !excused && last != nil {
+			after.Launched.Blocked = last.Note != "" || due.Sub(last.Time) >= rareLaunch
+		}
 		return &after, nil, nil
 	}
 	return &after, jobs.childOf(parent, name, reason.LaunchedFor.New(due.Format(time.RFC3339))), nil

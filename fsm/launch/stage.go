@@ -92,8 +92,11 @@ func (t *Table) Count(parent string, stages ...Stage) (n int) {
 
 // MustQueue reports whether another run of the parent would exceed its limit. parent may be nil.
 func (t *Table) MustQueue(parent *api.Job) bool {
-	return parent != nil && parent.Parameterized != nil && parent.Parameterized.Parallel > 0 &&
-		t.Count(parent.Name, Active) >= parent.Parameterized.Parallel
+	if parent == nil || parent.Parameterized == nil {
+		return false
+	}
+	limit := parent.Parameterized.Parallel
+	return limit > 0 && t.Count(parent.Name, Active) >= limit
 }
 
 // KeptChildren is the number of finished runs that a periodic job keeps.

@@ -32,14 +32,22 @@ type child struct {
 
 // New returns an empty table.
 func New() Table {
-	byAge := func(a, b *child) bool { return a.parent < b.parent || (a.parent == b.parent && a.create < b.create) }
+	byAge := func(a, b *child) bool {
+		if a.parent != b.parent {
+			return a.parent < b.parent
+		}
+		return a.create < b.create
+	}
 	return Table{
 		periodic: rowtree.NewDense(func(a, b string) bool { return a < b }),
 		children: rowtree.New(byAge),
 		oneOffs:  rowtree.New(byAge),
 		stages:   rowtree.New(stagedLess),
 		requests: rowtree.New(func(a, b *request) bool {
-			return a.parent < b.parent || (a.parent == b.parent && a.id < b.id)
+			if a.parent != b.parent {
+				return a.parent < b.parent
+			}
+			return a.id < b.id
 		}),
 	}
 }
@@ -56,10 +64,11 @@ func (t *Table) Len() int { return t.children.Len() }
 // Update updates the table after a job's current version has changed. old is nil for a new job, and current for a
 // purged one. Update reports whether the launch schedule may have changed.
 func (t *Table) Update(name string, old, current *api.Job) (changed bool) {
-	_, was := t.periodic.Get(name)
-	if is := current != nil && current.Periodic != nil && !current.Stopped; is {
+	_, wasScheduled := t.periodic.Get(name)
+	periodic := current != nil && current.Periodic != nil
+	if periodic && !current.Stopped {
 		t.periodic.Set(name)
-	} else if was {
+	} else if wasScheduled {
 		t.periodic.Delete(name)
 	}
 	if old.IsRun() {
@@ -80,7 +89,7 @@ func (t *Table) Update(name string, old, current *api.Job) (changed bool) {
 			t.requests.Delete(request{parent: old.Parent, id: d.ID})
 		}
 	}
-	return was || (current != nil && current.Periodic != nil)
+	return wasScheduled || periodic
 }
 
 func (t *Table) treeOf(j *api.Job) *rowtree.Tree[child] {

@@ -83,13 +83,14 @@ func addSlots(m *model.TimelineEntry, s api.Span) {
 
 func addNode(m *model.TimelineEntry, node string) {
 	at, found := slices.BinarySearch(m.Nodes, node)
-	switch {
-	case found:
-	case len(m.Nodes) == maxListed:
-		m.Incomplete |= model.GapNodes
-	default:
-		m.Nodes = slices.Insert(m.Nodes, at, node)
+	if found {
+		return
 	}
+	if len(m.Nodes) == maxListed {
+		m.Incomplete |= model.GapNodes
+		return
+	}
+	m.Nodes = slices.Insert(m.Nodes, at, node)
 }
 
 // Merge combines similar events from a single log entry in the same way as a timeline does.

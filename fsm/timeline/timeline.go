@@ -48,8 +48,10 @@ type count struct {
 func New() Table {
 	return Table{
 		rows: rowtree.NewDense(func(a, b row) bool {
-			return a.job < b.job || (a.job == b.job &&
-				a.number < b.number)
+			if a.job != b.job {
+				return a.job < b.job
+			}
+			return a.number < b.number
 		}),
 		counts: rowtree.NewDense(func(a, b count) bool { return a.job < b.job }),
 	}
@@ -184,8 +186,11 @@ func (t *Table) Scan(visit func(number uint64, m *model.TimelineEntry) bool) {
 // Load restores a row previously produced by Scan. It returns false if the row is out of order.
 func (t *Table) Load(number uint64, m *model.TimelineEntry) bool {
 	last, some := t.rows.Max()
-	if number == 0 || !m.Type.InTimeline() ||
-		(some && (m.Job < last.job || (m.Job == last.job && number <= last.number))) {
+	if number == 0 || !m.Type.InTimeline() {
+		return false
+	}
+	outOfOrder := m.Job < last.job || (m.Job == last.job && number <= last.number)
+	if some && outOfOrder {
 		return false
 	}
 	t.rows.Load(row{m.Job, number, m})

@@ -85,11 +85,12 @@ func TestSlots(t *testing.T) {
 		}
 		var want []api.Span
 		for s := range uint32(31) {
-			switch last := len(want) - 1; {
-			case !set[s]:
-			case last >= 0 && want[last].To+1 == s:
+			if !set[s] {
+				continue
+			}
+			if last := len(want) - 1; last >= 0 && want[last].To+1 == s {
 				want[last].To = s
-			default:
+			} else {
 				want = append(want, api.Span{From: s, To: s})
 			}
 		}

@@ -45,13 +45,15 @@ func (r *row) has(state api.CopyState, id string) bool {
 
 // leaveHome makes the home a replaced copy. One without an ID could never be recognized again.
 func (r *row) leaveHome() {
-	switch home := r.Home(); {
-	case home == nil:
-	case home.ID == "":
-		r.drop(home.NodeID, home.State)
-	default:
-		home.State = api.CopyReplaced
+	home := r.Home()
+	if home == nil {
+		return
 	}
+	if home.ID == "" {
+		r.drop(home.NodeID, home.State)
+		return
+	}
+	home.State = api.CopyReplaced
 }
 
 // Placed is the placement of a slot that writes to the volume.
@@ -129,7 +131,10 @@ func (e Seen) isReplaced(r *row) bool {
 func (e Seen) followSuccessors(r *row) {
 	for home := r.Home(); home != nil && home.ID != ""; home = r.Home() {
 		i := slices.IndexFunc(r.Copies, func(c api.Copy) bool {
-			return c.State == api.CopyConflicting && (slices.Contains(c.Replaces, home.ID) || e.isLaterBranch(c, *home))
+			if c.State != api.CopyConflicting {
+				return false
+			}
+			return slices.Contains(c.Replaces, home.ID) || e.isLaterBranch(c, *home)
 		})
 		if i < 0 {
 			return
