@@ -332,7 +332,7 @@ func (t *tables) persistAllocations(k *snapshotWriter) {
 		text := t.messages(a.id)
 		k.String(string(text.message))
 		k.String(string(text.reason))
-		ports := t.ports.of(a.id)
+		ports := t.ports.bindingsOf(a.id)
 		k.Uvarint(uint64(len(ports)))
 		for _, b := range ports {
 			k.name(b.label)

@@ -73,7 +73,7 @@ func (t *tables) hasLocalVolume(a *allocation) bool {
 		return true
 	}
 	return slices.ContainsFunc(j.BoundVolumes(task), func(volume string) bool {
-		b, ok := t.volumes.of(j, task.Name, a.slot, volume)
+		b, ok := t.volumes.bindingOfSlot(j, task.Name, a.slot, volume)
 		return ok && b.NodeID == t.names[a.node]
 	})
 }

@@ -144,8 +144,8 @@ type comparison struct {
 	compared     map[WatchKey]bool
 }
 
-// first reports whether the row has yet to be compared, and notes that it has been.
-func (c *comparison) first(k WatchKey) bool {
+// firstVisit reports whether the row has yet to be compared, and notes that it has been.
+func (c *comparison) firstVisit(k WatchKey) bool {
 	if c.compared == nil {
 		c.compared = map[WatchKey]bool{}
 	}
@@ -183,22 +183,22 @@ func (c *comparison) command(body Body, changes []WatchKey) {
 
 func (c *comparison) row(k WatchKey) {
 	switch {
-	case k.Table == TableJobs && c.first(k):
+	case k.Table == TableJobs && c.firstVisit(k):
 		c.concernsData = c.concernsData || c.hasData(k.Key)
 		if target := c.revertedJob(k.Key, reason.Reverted); target != nil {
 			c.downgrades(c.before.currentJob(k.Key), target)
 		}
 		c.job(k.Key, c.after.currentJob(k.Key))
-	case k.Table == TableNodes && c.first(k):
+	case k.Table == TableNodes && c.firstVisit(k):
 		c.node(k.Key)
-	case k.Table == TableVolumes && c.first(k):
+	case k.Table == TableVolumes && c.firstVisit(k):
 		c.concernsData = true
 		c.releases()
 		c.hostReleases()
 		c.restores()
-	case k.Table == TableGrants && c.first(k): // The callers of the commands behind this one may be locked out.
+	case k.Table == TableGrants && c.firstVisit(k): // The callers of the commands behind this one may be locked out.
 		c.concernsData = c.concernsData || !slices.Equal(c.before.HostNamespaces(), c.after.HostNamespaces())
-	case k.Table == TableSecrets && c.first(k):
+	case k.Table == TableSecrets && c.firstVisit(k):
 		c.concernsData = true
 		c.passwords()
 	}

@@ -45,7 +45,7 @@ func (t *tables) isHelper(b api.VolumeBinding, old *api.Job, m mount) bool {
 		}
 		return task != nil && task.Writes(b.Volume)
 	}
-	if !slices.ContainsFunc(t.volumes.on(b.NodeID, b.Volume), keepsWriting) {
+	if !slices.ContainsFunc(t.volumes.bindingsOnNode(b.NodeID, b.Volume), keepsWriting) {
 		return false
 	}
 	old = cmp.Or(old.ForSlot(b.Label.Slot), &api.Job{})

@@ -43,7 +43,7 @@ func (t *tables) takesPlaceOf(j *api.Job, r *api.VolumeRequest, b api.VolumeBind
 	}
 	// The source may have changed along with the name. But many jobs have a /data, so this must be the very change.
 	samePath := func(m api.VolumeMount) bool { return m.Path != "" && m.Path == r.Destination }
-	isNew := t.currentJob(j.Name) == nil && len(t.volumes.ofJob(j.Name, r.Source)) == 0
+	isNew := t.currentJob(j.Name) == nil && len(t.volumes.bindingsOfJob(j.Name, r.Source)) == 0
 	owner := t.currentJob(b.Job)
 	sameFile := j.File != "" && j.File == b.Use.File
 	ownerRuns := owner != nil && !owner.Stopped

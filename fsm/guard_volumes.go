@@ -125,7 +125,7 @@ func (c *comparison) splits(old, next *api.Job) {
 // volumesInUse returns how many volumes a request may have without consent. It may be returning from a count of 0.
 func (t *tables) volumesInUse(old *api.Job, job string, r *api.VolumeRequest) int {
 	used := map[string]bool{}
-	for _, b := range t.volumes.ofJob(job, "") {
+	for _, b := range t.volumes.bindingsOfJob(job, "") {
 		if b.Use.Unused {
 			continue
 		}
@@ -207,7 +207,7 @@ func (c *comparison) restores() {
 			continue
 		}
 		name := m.Volume.Name
-		c.strays(m)
+		c.conflictingCopies(m)
 		c.absentWriters(m.From, name)
 		for _, node := range slices.Compact([]string{m.From, m.To}) {
 			isSource := node == m.To && m.Backup.Source == api.FromVolume
@@ -241,10 +241,10 @@ func (c *comparison) absentWriters(node, name string) {
 	}
 }
 
-// strays finds the conflicting copies that a restore would pass over. They may have the newest data.
-func (c *comparison) strays(m *api.VolumeMove) {
+// conflictingCopies finds the conflicting copies that a restore would pass over. They may have the newest data.
+func (c *comparison) conflictingCopies(m *api.VolumeMove) {
 	name := m.Volume.Name
-	for _, held := range c.after.filling(m.To, name).Copies {
+	for _, held := range c.after.incomingVolume(m.To, name).Copies {
 		inRestore := held.NodeID == m.From || held.NodeID == m.To
 		if held.State != api.CopyConflicting || inRestore {
 			continue
@@ -259,7 +259,7 @@ func (c *comparison) strays(m *api.VolumeMove) {
 // removal finds the data that leaves with a node. A replaced copy on a lost node was given up when it was replaced.
 func (c *comparison) removal(n *api.Node) {
 	for _, v := range n.Volumes {
-		bound := c.before.volumes.on(n.ID, v.Name)
+		bound := c.before.volumes.bindingsOnNode(n.ID, v.Name)
 		_, state := c.before.VolumeOfCopy(n.ID, v.Name, v.ID)
 		replaced := v.Replaced || state == api.CopyReplaced
 		if replaced && n.Status != api.NodeReady {
@@ -268,7 +268,7 @@ func (c *comparison) removal(n *api.Node) {
 		managed := v.Made != nil || state != ""
 		switch {
 		case len(bound) > 0 && c.before.mayHoldData(bound[0]),
-			!v.Empty && (managed || c.before.awaited(n, v)):
+			!v.Empty && (managed || c.before.writtenBySystemJob(n, v)):
 			c.lose(api.LossNodeRemoved, n.ID, v.Name)
 		}
 	}
@@ -289,8 +289,8 @@ func (t *tables) trashedElsewhere(n *api.Node, id string) bool {
 	})
 }
 
-// awaited reports whether a job for every node writes to the directory.
-func (t *tables) awaited(n *api.Node, v api.NodeVolume) bool {
+// writtenBySystemJob reports whether a job for every node writes to the directory.
+func (t *tables) writtenBySystemJob(n *api.Node, v api.NodeVolume) bool {
 	for _, j := range t.jobs.all() {
 		for _, bound := range t.unboundCopies(j.current()) {
 			if bound[0].NodeID == n.ID && bound[0].Volume == v.Name {
@@ -307,7 +307,8 @@ func (c *comparison) deletion(d *DeleteVolume) {
 	v := n.node.Volume(d.Volume)
 	permanent := d.NoUndo || d.Trashed != ""
 	empty := v != nil && v.Empty
-	if !permanent && empty && !slices.ContainsFunc(c.before.volumes.on(d.Node, d.Volume), c.before.mayHoldData) {
+	if !permanent && empty &&
+		!slices.ContainsFunc(c.before.volumes.bindingsOnNode(d.Node, d.Volume), c.before.mayHoldData) {
 		return
 	}
 	l := c.lose(api.LossDeleted, d.Node, d.Volume)

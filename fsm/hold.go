@@ -72,7 +72,7 @@ func (t *tables) writtenByJob(name string) (sources []string) {
 	if j == nil {
 		return nil
 	}
-	for _, b := range t.volumes.ofJob(name, "") { // Further instances have volumes of their own.
+	for _, b := range t.volumes.bindingsOfJob(name, "") { // Further instances have volumes of their own.
 		if !b.Use.Unused {
 			sources = append(sources, b.Volume)
 		}

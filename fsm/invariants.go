@@ -300,7 +300,7 @@ func (c *checker) allocation(a *allocation) {
 		sum.devices[d.device] += int(d.share)
 	}
 	ports := map[uint16]bool{}
-	for _, b := range c.s.ports.of(a.id) {
+	for _, b := range c.s.ports.bindingsOf(a.id) {
 		for want := range b.heldBy(a.node) {
 			ports[want.port] = true
 			held, _ := c.s.ports.held.Get(want)
@@ -598,7 +598,7 @@ func (c *checker) volumeRows() {
 			c.volumeCopy(&v, &v.Copies[i])
 			places[volumeOnNode{held.NodeID, refOf(&v)}] = true
 		}
-		bound := t.boundTo(&v)
+		bound := t.bindingsOfVolume(&v)
 		bindings += len(bound)
 		if v.Home() == nil || v.Kind == api.VolumePerNode {
 			c.that(len(bound) == 0, "slots are bound to volume %s, which has no home for them", v.Name)

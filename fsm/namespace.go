@@ -34,7 +34,7 @@ func (t *tables) namespace(name string) *api.Namespace {
 	n := &api.Namespace{Name: name, HostJobs: t.hostJobsIn(name)}
 	if root := api.RootNamespace(name); !api.IsPreview(name) {
 		row, _ := t.quotas.get(root)
-		n.StoredBytes = t.stored.of(root)
+		n.StoredBytes = t.stored.bytesOf(root)
 		n.Quota = row.Quota
 	}
 	if p := t.Preview(name); p != nil {

@@ -74,7 +74,7 @@ func (s *state) joinNetwork(n *api.Node) error {
 }
 
 func (t *tables) hasNodeAt(private netip.Addr) bool {
-	return len(t.nodes.with(fieldPrivateAddress, private.String())) > 0
+	return len(t.nodes.withField(fieldPrivateAddress, private.String())) > 0
 }
 
 // checkTunnel keeps a node from disturbing the tunnels of others. WireGuard identifies a peer by its key, and would
@@ -89,7 +89,7 @@ func (t *tables) checkTunnel(n *api.Node) error {
 	if key == "" || unchanged {
 		return nil
 	}
-	if owners := t.nodes.with(fieldTunnelKey, key); len(owners) > 0 {
+	if owners := t.nodes.withField(fieldTunnelKey, key); len(owners) > 0 {
 		return api.Errorf(api.CodeInvalid, "the tunnel's key belongs to node %s", owners[0].Name)
 	}
 	return nil

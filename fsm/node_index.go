@@ -57,8 +57,8 @@ func (t *nodeTables) reindex(old, n *api.Node) {
 	}
 }
 
-// with returns the nodes that have a value, in the order of their IDs.
-func (t *nodeTables) with(field nodeField, value string) (nodes []*api.Node) {
+// withField returns the nodes that have a value, in the order of their IDs.
+func (t *nodeTables) withField(field nodeField, value string) (nodes []*api.Node) {
 	matches := func(e nodeEntry) bool { return e.field == field && e.value == value }
 	for _, e := range t.byField.While(nodeEntry{field: field, value: value}, matches) {
 		row, _ := t.get(e.node)
@@ -69,8 +69,8 @@ func (t *nodeTables) with(field nodeField, value string) (nodes []*api.Node) {
 
 // NodesAt returns the nodes that advertise a valid address, in the order of their IDs. Don't modify them.
 func (s *Snapshot) NodesAt(address netip.Addr) []*api.Node {
-	return s.nodes.with(fieldAddress, address.Unmap().String())
+	return s.nodes.withField(fieldAddress, address.Unmap().String())
 }
 
 // Edges returns the nodes that have an Edge, in the order of their IDs. Don't modify them.
-func (s *Snapshot) Edges() []*api.Node { return s.nodes.with(fieldIsEdge, "true") }
+func (s *Snapshot) Edges() []*api.Node { return s.nodes.withField(fieldIsEdge, "true") }

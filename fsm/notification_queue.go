@@ -146,8 +146,8 @@ func (s *state) queueCrashes() {
 	}
 }
 
-// worth ranks a notification for evict.
-func (q *notificationQueue) worth(n *model.Notification) int {
+// priority ranks a notification for evict.
+func (q *notificationQueue) priority(n *model.Notification) int {
 	i := q.find(n.Receiver)
 	received := i < 0 || q.Cursors[i].Position >= n.Seq // or its receiver is gone
 	switch {
@@ -161,10 +161,11 @@ func (q *notificationQueue) worth(n *model.Notification) int {
 	return 1
 }
 
-// evict drops one of the notifications with the least worth: the oldest of the namespace that has the most.
+// evict drops one of the notifications with the lowest priority: the oldest of the namespace that has the most.
 func (q *notificationQueue) evict() {
-	least := q.worth(slices.MinFunc(q.Pending, func(a, b *model.Notification) int { return q.worth(a) - q.worth(b) }))
-	expendable := func(n *model.Notification) bool { return q.worth(n) == least }
+	byPriority := func(a, b *model.Notification) int { return q.priority(a) - q.priority(b) }
+	least := q.priority(slices.MinFunc(q.Pending, byPriority))
+	expendable := func(n *model.Notification) bool { return q.priority(n) == least }
 	counts := map[api.Root]int{}
 	most := 0
 	for _, n := range q.Pending {

@@ -79,7 +79,7 @@ func (t *portTables) isHeld(node uint32, port uint16) bool {
 	return ok
 }
 
-func (t *portTables) of(owner api.ID) []binding {
+func (t *portTables) bindingsOf(owner api.ID) []binding {
 	var out []binding
 	rowtree.Direct(t.bindings).Ascend(binding{owner: owner}, func(b binding) bool {
 		if b.owner != owner {
@@ -104,7 +104,7 @@ func (s *state) bindPorts(a allocation, ports []api.PortBinding) {
 
 // holdPorts undoes freePorts.
 func (s *state) holdPorts(a allocation) {
-	for _, b := range s.ports.of(a.id) {
+	for _, b := range s.ports.bindingsOf(a.id) {
 		for held := range b.heldBy(a.node) {
 			s.ports.held.Set(held)
 		}
@@ -113,7 +113,7 @@ func (s *state) holdPorts(a allocation) {
 
 // freePorts releases the ports held by a terminal allocation.
 func (s *state) freePorts(a allocation) {
-	for _, b := range s.ports.of(a.id) {
+	for _, b := range s.ports.bindingsOf(a.id) {
 		for held := range b.heldBy(a.node) {
 			s.ports.held.Delete(held)
 		}
@@ -122,7 +122,7 @@ func (s *state) freePorts(a allocation) {
 
 // unbindPorts deletes the given allocation's port bindings.
 func (s *state) unbindPorts(owner api.ID) {
-	for _, b := range s.ports.of(owner) {
+	for _, b := range s.ports.bindingsOf(owner) {
 		s.ports.bindings.Delete(b)
 	}
 }
@@ -149,7 +149,7 @@ func isPort(port int) bool { return port > 0 && port <= 65535 }
 // Ports returns the ports assigned to the given allocation, in the order the placement listed them.
 func (t *tables) Ports(id api.ID) []api.PortBinding {
 	var out []api.PortBinding
-	for _, b := range t.ports.of(id) {
+	for _, b := range t.ports.bindingsOf(id) {
 		out = append(out, api.PortBinding{Label: t.names[b.label], Host: int(b.host), To: int(b.to),
 			Count: int(b.count)})
 	}

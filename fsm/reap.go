@@ -50,7 +50,7 @@ func (b *Reap) apply(s *state, _ string) Result {
 		}
 	}
 	for _, id := range b.Nodes {
-		if n, ok := s.nodes.get(id); ok && s.expired(&n) && s.empty(n.handle) {
+		if n, ok := s.nodes.get(id); ok && s.nodeExpired(&n) && s.nodeEmpty(n.handle) {
 			s.deleteNode(n)
 		}
 	}
@@ -80,7 +80,7 @@ func (t *tables) confirmedGone(a *allocation) bool {
 	}
 	n, _ := t.nodes.get(t.names[a.node])
 	cleanedUp := n.node.Status == api.NodeReady && !n.node.EngineLost()
-	return cleanedUp || t.expired(&n)
+	return cleanedUp || t.nodeExpired(&n)
 }
 
 // reapable reports whether an allocation can be deleted. Its container must be gone, and one of the following must
@@ -100,7 +100,7 @@ func (t *tables) reapable(a *allocation) bool {
 		return true
 	}
 	n, _ := t.nodes.get(t.names[a.node])
-	return t.expired(&n) && !t.latestFailure(j, a)
+	return t.nodeExpired(&n) && !t.latestFailure(j, a)
 }
 
 // latestFailure reports whether the allocation has failed and has not been replaced. Such an allocation must be kept.
@@ -148,7 +148,7 @@ func (s *Snapshot) Garbage(limit int) *Reap {
 		return left > 0
 	})
 	s.nodes.rows.Scan(func(n nodeRow) bool {
-		if s.expired(&n) {
+		if s.nodeExpired(&n) {
 			s.nodeGarbage(n, &left, &r)
 		}
 		return left > 0
@@ -166,15 +166,15 @@ func (s *Snapshot) Garbage(limit int) *Reap {
 // is preserved.
 const nodeRetention = 24 * time.Hour
 
-// expired reports whether a node has been down long enough to be deleted.
-func (t *tables) expired(n *nodeRow) bool {
+// nodeExpired reports whether a node has been down long enough to be deleted.
+func (t *tables) nodeExpired(n *nodeRow) bool {
 	if n.node == nil || n.node.Status != api.NodeDown {
 		return false
 	}
 	return n.live == 0 && t.now-n.node.StatusAt.UnixNano() >= int64(nodeRetention)
 }
 
-func (t *tables) empty(node uint32) bool {
+func (t *tables) nodeEmpty(node uint32) bool {
 	empty := true
 	t.eachOfNode(node, func(allocation) bool { empty = false; return false })
 	return empty
@@ -198,7 +198,7 @@ func (s *Snapshot) nodeGarbage(n nodeRow, left *int, r *Reap) {
 	if *left <= 0 {
 		return
 	}
-	if s.empty(n.handle) {
+	if s.nodeEmpty(n.handle) {
 		r.Nodes = append(r.Nodes, n.id)
 		*left--
 		return

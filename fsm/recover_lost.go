@@ -87,7 +87,7 @@ func (t *tables) lostItsTurn(j *job, a *allocation) bool {
 // ownsItsData reports whether a slot's data is still that on the node, and nothing else can have written to it.
 func (t *tables) ownsItsData(n *api.Node, j *api.Job, task *api.Task, slot uint32) bool {
 	for _, volume := range j.BoundVolumes(task.ForSlot(slot)) {
-		b, ok := t.volumes.of(j, task.Name, slot, volume)
+		b, ok := t.volumes.bindingOfSlot(j, task.Name, slot, volume)
 		onNode := ok && b.NodeID == n.ID
 		if !onNode || b.State == api.CopyMissing {
 			return false

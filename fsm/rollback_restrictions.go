@@ -42,7 +42,7 @@ func (t *tables) withRestrictionsOf(stable, failed *api.Job) (tasks []*api.Task,
 			if !r.Restricted() || has[r.Pattern()] {
 				continue
 			}
-			if !t.inherited(&r, stable) {
+			if !t.hasFallbackRoute(&r, stable) {
 				continue // No other route would get its visitors.
 			}
 			added := addRoute(next.Tasks, task.Name, r)
@@ -91,8 +91,8 @@ func addRoute(tasks []*api.Task, name string, r api.Route) (ok bool) {
 	return false
 }
 
-// inherited reports whether a route of j, or of another job, would get requests of r if r were removed.
-func (t *tables) inherited(r *api.Route, j *api.Job) (found bool) {
+// hasFallbackRoute reports whether a route of j, or of another job, would get requests of r if r were removed.
+func (t *tables) hasFallbackRoute(r *api.Route, j *api.Job) (found bool) {
 	inherits := func(c api.RouteClaim) bool {
 		if c.Host == "" {
 			return false

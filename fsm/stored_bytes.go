@@ -32,14 +32,14 @@ func newStoredTable() storedTable {
 	return storedTable{rowtree.New(func(a, b *storedRow) bool { return a.namespace < b.namespace })}
 }
 
-func (t storedTable) of(namespace api.Root) int64 {
+func (t storedTable) bytesOf(namespace api.Root) int64 {
 	row, _ := t.Get(storedRow{namespace: namespace})
 	return row.bytes
 }
 
 // add adds n, which may be negative, to a namespace's bytes.
 func (t storedTable) add(namespace api.Root, n int64) {
-	if row := (storedRow{namespace, t.of(namespace) + n}); row.bytes == 0 {
+	if row := (storedRow{namespace, t.bytesOf(namespace) + n}); row.bytes == 0 {
 		t.Delete(row)
 	} else {
 		t.Set(row)
@@ -95,7 +95,7 @@ func (t *tables) checkStoredRun(parent *api.Job) error {
 // with a lower limit.
 func (t *tables) checkRoomForResults(parent *api.Job) error {
 	namespace := parent.RootNamespace()
-	used, limit := t.stored.of(namespace), t.storedLimit(namespace)
+	used, limit := t.stored.bytesOf(namespace), t.storedLimit(namespace)
 	if used <= limit/10*9 || parent.Parameterized == nil {
 		return nil
 	}
@@ -115,7 +115,7 @@ func (t *tables) storedLimit(namespace api.Root) int64 {
 }
 
 func (t *tables) checkStoredWithin(namespace api.Root, n, limit int64) error {
-	used := t.stored.of(namespace)
+	used := t.stored.bytesOf(namespace)
 	if n <= 0 || used+n <= limit {
 		return nil
 	}

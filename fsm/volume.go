@@ -90,8 +90,8 @@ func (t *volumeTables) named(name string, kind api.VolumeKind) []api.Volume {
 	return t.rows.While(volumeRef{Name: name, Kind: kind}.row(), same)
 }
 
-// at returns the volumes of a name that have a copy on a node. The name "" stands for all.
-func (t *volumeTables) at(node, name string) (all []api.Volume) {
+// volumesOnNode returns the volumes of a name that have a copy on a node. The name "" stands for all.
+func (t *volumeTables) volumesOnNode(node, name string) (all []api.Volume) {
 	same := func(o volumeOnNode) bool { return o.node == node && (name == "" || o.volume.Name == name) }
 	for _, o := range t.byNode.While(volumeOnNode{node, volumeRef{Name: name}}, same) {
 		all = append(all, t.get(o.volume))
@@ -110,7 +110,9 @@ func firstVolume(all []api.Volume, match func(*api.Volume) bool) api.Volume {
 
 // homeAt returns the volume whose home is a node's directory.
 func (t *volumeTables) homeAt(node, name string) api.Volume {
-	return firstVolume(t.at(node, name), func(v *api.Volume) bool { return v.Home() != nil && v.Home().NodeID == node })
+	return firstVolume(t.volumesOnNode(node, name), func(v *api.Volume) bool {
+		return v.Home() != nil && v.Home().NodeID == node
+	})
 }
 
 // Volumes returns all volumes, ordered by name.
@@ -127,7 +129,7 @@ func (t *tables) VolumeAt(node, name string) api.Volume { return t.volumes.homeA
 // VolumeOfCopy returns the volume that a node's copy belongs to, and the copy's state. Both are zero for a directory
 // that no job has written to.
 func (t *tables) VolumeOfCopy(node, name, id string) (api.Volume, api.CopyState) {
-	for _, v := range t.volumes.at(node, name) {
+	for _, v := range t.volumes.volumesOnNode(node, name) {
 		for _, c := range v.Copies {
 			if c.NodeID == node && c.ID == id {
 				return v, c.State
@@ -160,10 +162,10 @@ func (s *Snapshot) OwnLabel(name string, l api.VolumeLabel) api.VolumeLabel {
 	return l
 }
 
-// labeled returns the volume that a directory's name and label refer to, or a new one that has
-// yet to be stored.
-func (s *state) labeled(node, name string, l api.VolumeLabel) api.Volume {
-	candidates := s.volumes.at(node, name)
+// existingOrNewVolume returns the volume that a directory's name and label refer to, or a new one that has yet to be
+// stored.
+func (s *state) existingOrNewVolume(node, name string, l api.VolumeLabel) api.Volume {
+	candidates := s.volumes.volumesOnNode(node, name)
 	if l.Kind != api.VolumePerNode {
 		candidates = s.volumes.named(name, l.Kind)
 	}
@@ -180,10 +182,10 @@ func (s *state) labeled(node, name string, l api.VolumeLabel) api.Volume {
 	return v
 }
 
-// homeless is like labeled, but returns a new volume instead of an offered one that already has a home.
-// Two tasks of one job may each have a directory of the same name.
-func (s *state) homeless(node, name string, l api.VolumeLabel) api.Volume {
-	if v := s.labeled(node, name, l); v.Home() == nil || l.Kind != api.VolumeOffered {
+// volumeWithoutHome is like existingOrNewVolume, but returns a new volume instead of an offered one that already has a
+// home. Two tasks of one job may each have a directory of the same name.
+func (s *state) volumeWithoutHome(node, name string, l api.VolumeLabel) api.Volume {
+	if v := s.existingOrNewVolume(node, name, l); v.Home() == nil || l.Kind != api.VolumeOffered {
 		return v
 	}
 	return s.newVolume(node, name, l)
@@ -229,7 +231,7 @@ func (c *ReleaseVolume) apply(s *state, _ string) Result {
 	if err := s.checkIdle(c.Node, c.Volume); err != nil {
 		return refused(s.index, err)
 	}
-	bound := s.volumes.on(c.Node, c.Volume)
+	bound := s.volumes.bindingsOnNode(c.Node, c.Volume)
 	if len(bound) == 0 {
 		return s.done()
 	}

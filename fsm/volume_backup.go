@@ -298,7 +298,7 @@ func (t *tables) VolumeCopy(node, volume string) (VolumeCopy, bool) {
 	if n, ok := t.nodes.get(node); ok && n.node.Volume(volume) != nil {
 		return CopyOf(node, n.node.Volume(volume)), true
 	}
-	for _, b := range t.volumes.on(node, volume) {
+	for _, b := range t.volumes.bindingsOnNode(node, volume) {
 		if b.State != api.CopyPending {
 			return VolumeCopy{VolumeKey{node, volume}, b.Copy}, true
 		}

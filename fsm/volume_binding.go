@@ -45,39 +45,39 @@ func (t *volumeTables) locate(b slotBinding) api.VolumeBinding {
 	return located
 }
 
-// from returns the bindings from first on, for as long as they match.
-func (t *volumeTables) from(first slotBinding, match func(slotBinding) bool) (all []api.VolumeBinding) {
+// scanBindings returns the bindings from first on, for as long as they match.
+func (t *volumeTables) scanBindings(first slotBinding, match func(slotBinding) bool) (all []api.VolumeBinding) {
 	for _, b := range t.bySlot.While(first, match) {
 		all = append(all, t.locate(b))
 	}
 	return all
 }
 
-// ofJob returns a job's bindings for the volumes of a name. The name "" stands for all.
-func (t *volumeTables) ofJob(job, name string) []api.VolumeBinding {
-	return t.from(slotBinding{Job: job, Volume: volumeRef{Name: name}}, func(b slotBinding) bool {
+// bindingsOfJob returns a job's bindings for the volumes of a name. The name "" stands for all.
+func (t *volumeTables) bindingsOfJob(job, name string) []api.VolumeBinding {
+	return t.scanBindings(slotBinding{Job: job, Volume: volumeRef{Name: name}}, func(b slotBinding) bool {
 		return b.Job == job && (name == "" || b.Volume.Name == name)
 	})
 }
 
-func (t *volumeTables) ofSlot(job string, slot uint32, name string) []api.VolumeBinding {
-	return t.from(slotBinding{Job: job, Slot: slot, Volume: volumeRef{Name: name}}, func(b slotBinding) bool {
+func (t *volumeTables) bindingsOfSlotNumber(job string, slot uint32, name string) []api.VolumeBinding {
+	return t.scanBindings(slotBinding{Job: job, Slot: slot, Volume: volumeRef{Name: name}}, func(b slotBinding) bool {
 		return b.Job == job && b.Slot == slot && b.Volume.Name == name
 	})
 }
 
-// of returns the binding for the given slot and volume.
-func (t *volumeTables) of(job *api.Job, task string, slot uint32, name string) (api.VolumeBinding, bool) {
-	return job.BindingOf(task, t.ofSlot(job.VolumeOwner(), slot, name))
+// bindingOfSlot returns the binding for the given slot and volume.
+func (t *volumeTables) bindingOfSlot(job *api.Job, task string, slot uint32, name string) (api.VolumeBinding, bool) {
+	return job.BindingOf(task, t.bindingsOfSlotNumber(job.VolumeOwner(), slot, name))
 }
 
-func (t *volumeTables) boundTo(v *api.Volume) []slotBinding {
+func (t *volumeTables) bindingsOfVolume(v *api.Volume) []slotBinding {
 	return t.byVolume.While(slotBinding{Volume: refOf(v)}, func(b slotBinding) bool { return b.Volume == refOf(v) })
 }
 
-// on returns the bindings of the volume whose home is a node's directory.
-func (t *volumeTables) on(node, name string) (all []api.VolumeBinding) {
-	for _, b := range t.boundTo(new(t.homeAt(node, name))) {
+// bindingsOnNode returns the bindings of the volume whose home is a node's directory.
+func (t *volumeTables) bindingsOnNode(node, name string) (all []api.VolumeBinding) {
+	for _, b := range t.bindingsOfVolume(new(t.homeAt(node, name))) {
 		all = append(all, t.locate(b))
 	}
 	return all
@@ -92,7 +92,7 @@ func (t *volumeTables) unbound(node, name string) bool {
 // copiesOf returns a job's bindings, grouped by volume and task.
 func (t *volumeTables) copiesOf(job string) (copies [][]api.VolumeBinding) {
 	position := map[[2]string]int{}
-	for _, b := range t.ofJob(job, "") {
+	for _, b := range t.bindingsOfJob(job, "") {
 		k := [2]string{b.VolumeID, b.Task}
 		if _, ok := position[k]; !ok {
 			position[k] = len(copies)
@@ -106,7 +106,7 @@ func (t *volumeTables) copiesOf(job string) (copies [][]api.VolumeBinding) {
 // homesOf returns the volumes that keep a slot on a node. Another slot may have decided where a shared one is.
 func (t *tables) homesOf(job *api.Job, task string, slot uint32) (homes []api.VolumeBinding) {
 	for _, r := range job.BoundClaims(job.Task(task).ForSlot(slot)) {
-		b, ok := t.volumes.of(job, task, slot, r.Source)
+		b, ok := t.volumes.bindingOfSlot(job, task, slot, r.Source)
 		if !ok && r.Own() {
 			b, ok = new(t.OwnVolume(r.Source)).Locate(b)
 		}
@@ -149,7 +149,7 @@ func (t *tables) checkOwnVolumes(job *api.Job, p *model.Placement) api.Reason {
 func (s *state) bind(job *api.Job, p *model.Placement) {
 	task := job.Task(p.Task).ForSlot(p.Slot)
 	for _, r := range job.BoundClaims(task) {
-		old, bound := s.volumes.of(job, p.Task, p.Slot, r.Source)
+		old, bound := s.volumes.bindingOfSlot(job, p.Task, p.Slot, r.Source)
 		v := s.placeVolume(job, &r, p)
 		if v.Kind == api.VolumePerNode {
 			continue
@@ -189,7 +189,7 @@ func (s *state) placeVolume(job *api.Job, r *api.VolumeRequest, p *model.Placeme
 		label.Kind = api.VolumeOffered
 		label.Slot = p.Slot
 	}
-	s.stepVolume(s.homeless(p.Node, r.Source, label), placed)
+	s.stepVolume(s.volumeWithoutHome(p.Node, r.Source, label), placed)
 	s.noteCopies(p.Node, false) // The directory may exist.
 	return s.VolumeAt(p.Node, r.Source)
 }
@@ -201,7 +201,7 @@ func firstBinding(v *api.Volume) slotBinding {
 
 // followHome makes sure that a volume has bindings exactly if it has a home.
 func (s *state) followHome(v *api.Volume) {
-	bound := s.volumes.boundTo(v)
+	bound := s.volumes.bindingsOfVolume(v)
 	switch {
 	case v.Home() == nil:
 		for _, b := range bound {
@@ -236,17 +236,17 @@ func (s *state) stopWithoutData(node string) {
 // VolumeBindings yields a job's bindings for the given volume, ordered by slot and task. owner is the value of
 // Job.VolumeOwner. The volume "" stands for all.
 func (s *Snapshot) VolumeBindings(owner, volume string) iter.Seq[api.VolumeBinding] {
-	return slices.Values(s.volumes.ofJob(owner, volume))
+	return slices.Values(s.volumes.bindingsOfJob(owner, volume))
 }
 
 // VolumeBindingsOn returns the bindings of all jobs for the named volume on the given node.
 func (s *Snapshot) VolumeBindingsOn(node, volume string) []api.VolumeBinding {
-	return s.volumes.on(node, volume)
+	return s.volumes.bindingsOnNode(node, volume)
 }
 
 // AllVolumeBindings returns all bindings, ordered by job, volume and slot.
 func (t *tables) AllVolumeBindings() []api.VolumeBinding {
-	return t.volumes.from(slotBinding{}, func(slotBinding) bool { return true })
+	return t.volumes.scanBindings(slotBinding{}, func(slotBinding) bool { return true })
 }
 
 func (s *state) restoreBinding(r *reader) {

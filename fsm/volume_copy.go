@@ -39,7 +39,7 @@ func (s *state) noteCopies(node string, restored bool) {
 			s.stepVolume(v, volume.Trashed{Node: placeOf(n), IDs: trashed[v.ID]})
 		}
 	}
-	for _, v := range s.volumes.at(node, "") {
+	for _, v := range s.volumes.volumesOnNode(node, "") {
 		v = s.stepVolume(v, volume.Trashed{Node: placeOf(n), IDs: trashed[v.ID]})
 		if !seen[v.ID] {
 			s.stepVolume(v, volume.Unseen{Node: node})
@@ -82,7 +82,7 @@ func (t *tables) mayBeInUse(home *api.Copy) bool {
 // volumeOf returns the volume that a node's directory is a copy of, or the zero Volume if it is the machine's own.
 func (s *state) volumeOf(n *api.Node, found *api.NodeVolume) api.Volume {
 	known, _ := s.VolumeOfCopy(n.ID, found.Name, found.ID)
-	for _, v := range []api.Volume{s.VolumeAt(n.ID, found.Name), known, s.filling(n.ID, found.Name)} {
+	for _, v := range []api.Volume{s.VolumeAt(n.ID, found.Name), known, s.incomingVolume(n.ID, found.Name)} {
 		if v.ID != "" {
 			return v
 		}
@@ -93,7 +93,7 @@ func (s *state) volumeOf(n *api.Node, found *api.NodeVolume) api.Volume {
 	related := func(c api.Copy) bool {
 		return c.ID != "" && found.Continues(c.ID)
 	}
-	for _, v := range s.relatives(found) {
+	for _, v := range s.candidateVolumes(found) {
 		if slices.ContainsFunc(v.Copies, related) {
 			return v
 		}
@@ -101,22 +101,22 @@ func (s *state) volumeOf(n *api.Node, found *api.NodeVolume) api.Volume {
 	return s.volumeByLabel(n.ID, found.Name, found.Label, found.Namespaces)
 }
 
-// relatives returns the volumes that a directory could be a copy of, wherever they are.
-func (t *tables) relatives(found *api.NodeVolume) []api.Volume {
+// candidateVolumes returns the volumes that a directory could be a copy of, wherever they are.
+func (t *tables) candidateVolumes(found *api.NodeVolume) []api.Volume {
 	all := append(t.volumes.named(found.Name, api.VolumeOwn), t.volumes.named(found.Name, api.VolumeOffered)...)
 	return slices.DeleteFunc(all, func(v api.Volume) bool { return !found.Namespaces.Allows(api.NamespaceOf(v.Owner)) })
 }
 
 func (s *state) volumeByLabel(node, name string, l api.VolumeLabel, namespaces api.NamespaceList) api.Volume {
-	if v := s.labeled(node, name, l); l.Fits(name) && namespaces.Allows(api.NamespaceOf(v.Owner)) {
+	if v := s.existingOrNewVolume(node, name, l); l.Fits(name) && namespaces.Allows(api.NamespaceOf(v.Owner)) {
 		return v
 	}
 	return api.Volume{}
 }
 
-// filling returns the volume that has an incoming copy in a node's directory.
-func (t *tables) filling(node, name string) api.Volume {
-	return firstVolume(t.volumes.at(node, name), func(v *api.Volume) bool {
+// incomingVolume returns the volume that has an incoming copy in a node's directory.
+func (t *tables) incomingVolume(node, name string) api.Volume {
+	return firstVolume(t.volumes.volumesOnNode(node, name), func(v *api.Volume) bool {
 		return v.On(node, api.CopyIncoming) != nil
 	})
 }
@@ -142,7 +142,7 @@ func (s *state) noteRejoin(n *api.Node, isNew bool) {
 
 // takeCopy leaves alone what may be a clone with older data, because only a user can tell.
 func (s *state) takeCopy(n *api.Node, found *api.NodeVolume, isNew bool) {
-	for _, v := range s.relatives(found) {
+	for _, v := range s.candidateVolumes(found) {
 		copies := v.Copies
 		if home := v.Home(); home != nil { // An even earlier identity of the machine may have a replaced copy.
 			copies = append([]api.Copy{*home}, copies...)

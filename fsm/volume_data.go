@@ -35,7 +35,7 @@ func (b *RecordVolumeSizes) apply(s *state, _ string) Result {
 func (t *tables) VolumeData(node, volume string) api.VolumeData {
 	d := api.VolumeData{Volume: volume, NodeID: node, Lost: true, Backups: t.VolumeBackups(node, volume)}
 	var b api.VolumeBinding
-	if bound := t.volumes.on(node, volume); len(bound) > 0 {
+	if bound := t.volumes.bindingsOnNode(node, volume); len(bound) > 0 {
 		b = t.mainBinding(bound)
 		d.NodeName = b.NodeName
 		d.Source = b.Label.Source
@@ -92,5 +92,6 @@ func (s *Snapshot) DataOnNode(n *api.Node) (out []api.VolumeData) {
 // NeedsRecovery reports whether instances would wait for the node if it were lost, for its data or its locks.
 func (s *Snapshot) NeedsRecovery(node string) bool {
 	bound := func(v api.Volume) bool { return !s.volumes.unbound(node, v.Name) }
-	return slices.ContainsFunc(s.volumes.at(node, ""), bound) || len(s.LockedBy(node))+len(s.HostBindingsOn(node)) > 0
+	return slices.ContainsFunc(s.volumes.volumesOnNode(node, ""), bound) ||
+		len(s.LockedBy(node))+len(s.HostBindingsOn(node)) > 0
 }

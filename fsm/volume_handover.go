@@ -18,7 +18,7 @@ func (c *HandOverVolume) apply(s *state, _ string) Result {
 		return refused(s.index, err)
 	}
 	for _, v := range all {
-		for _, b := range s.volumes.boundTo(&v) {
+		for _, b := range s.volumes.bindingsOfVolume(&v) {
 			if b.Job == c.From || b.Job == c.To {
 				s.volumes.remove(b)
 				b.Job = c.To

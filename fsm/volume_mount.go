@@ -28,7 +28,7 @@ func (t *tables) mountOf(j *api.Job, bound []api.VolumeBinding) (m mount) {
 		}
 		mounts := task.UseOf(bound[0].Volume).Mounts
 		own := slices.DeleteFunc(slices.Clone(bound), func(b api.VolumeBinding) bool {
-			o, ok := t.volumes.of(j, task.Name, b.Slot, b.Volume)
+			o, ok := t.volumes.bindingOfSlot(j, task.Name, b.Slot, b.Volume)
 			if !ok {
 				return false
 			}
@@ -90,7 +90,7 @@ func (s *state) noteMounts(j *api.Job) {
 
 // wakeSharers is for a job that changes or ends. Others may wait for it to agree to share a volume.
 func (s *state) wakeSharers(job string) {
-	if len(s.volumes.ofJob(job, "")) > 0 {
+	if len(s.volumes.bindingsOfJob(job, "")) > 0 {
 		s.resourcesFreed()
 	}
 }

@@ -43,7 +43,7 @@ func (s *state) beginMove(v api.Volume, m *api.VolumeMove) {
 func (s *state) switchCopies(m *api.VolumeMove) {
 	to, _ := s.nodes.get(m.To)
 	found := to.node.Volume(m.Volume.Name)
-	v := s.filling(m.To, found.Name)
+	v := s.incomingVolume(m.To, found.Name)
 	home := v.Home()
 	switch {
 	case home != nil && home.ID != "":
@@ -54,7 +54,7 @@ func (s *state) switchCopies(m *api.VolumeMove) {
 	if m.Backup != nil && m.Backup.Source == api.FromTrash { // A snapshot may still know the copy that was deleted.
 		m.Replaces = slices.Concat(m.Replaces, m.Volume.Replaces)
 	}
-	for _, other := range s.volumes.at(m.To, found.Name) {
+	for _, other := range s.volumes.volumesOnNode(m.To, found.Name) {
 		if other.ID != v.ID {
 			s.stepVolume(other, volume.Unseen{Node: m.To})
 		}
@@ -69,7 +69,7 @@ func (s *state) switchCopies(m *api.VolumeMove) {
 }
 
 func (s *state) abandonCopy(m *api.VolumeMove) {
-	s.stepVolume(s.filling(m.To, m.Volume.Name), volume.Abandoned{Node: m.To})
+	s.stepVolume(s.incomingVolume(m.To, m.Volume.Name), volume.Abandoned{Node: m.To})
 	s.noteCopies(m.To, false)
 }
 
@@ -277,7 +277,7 @@ func (t *tables) checkMovedVolume(c *MoveVolume) error {
 	case !to.node.Ready():
 		return api.Errorf(api.CodeConflict,
 			"node %[1]s is not eligible for scheduling: run 'cube node eligibility -enable %[1]s' first", to.node.Name)
-	case len(t.volumes.on(c.To, c.Volume)) > 0 || t.volumeUsers(to.handle)[c.Volume] != api.VolumeUsers{}:
+	case len(t.volumes.bindingsOnNode(c.To, c.Volume)) > 0 || t.volumeUsers(to.handle)[c.Volume] != api.VolumeUsers{}:
 		return api.Errorf(api.CodeConflict, "node %[1]s already has a volume named %[2]s that is used by other instances. See 'cube volume status %[2]s'", to.node.Name, c.Volume)
 	}
 	return t.checkUsersCanFollow(c.From, c.Volume)
@@ -285,7 +285,7 @@ func (t *tables) checkMovedVolume(c *MoveVolume) error {
 
 // checkUsersCanFollow refuses a move that would stop an instance, and leave it no node to start on.
 func (t *tables) checkUsersCanFollow(from, name string) error {
-	for _, b := range t.volumes.on(from, name) {
+	for _, b := range t.volumes.bindingsOnNode(from, name) {
 		j := t.currentJob(b.Job)
 		for _, h := range t.hostBindingsOfJob(b.Job) {
 			if h.Unused || b.Use.Unused || h.NodeID != from {

@@ -23,7 +23,7 @@ func (c *RestoreVolume) apply(s *state, _ string) Result {
 		FromName: s.VolumeData(c.From, c.Volume.Name).NodeName}
 	v := s.VolumeAt(c.From, c.Volume.Name)
 	if v.ID == "" && c.Volume.Label.Owner != "" {
-		v = s.homeless(c.To, c.Volume.Name, c.Volume.Label)
+		v = s.volumeWithoutHome(c.To, c.Volume.Name, c.Volume.Label)
 	}
 	if c.From != c.To && !c.Backup.Off {
 		if err := s.checkUsersCanFollow(c.From, c.Volume.Name); err != nil {
@@ -121,7 +121,7 @@ func (t *tables) checkNoLiveData(node, volume string) error {
 
 // CheckDisplaced returns an error if what the user has agreed to for a restore no longer holds.
 func (t *tables) CheckDisplaced(m *api.VolumeMove) error {
-	if err := checkHomeUnmoved(t.filling(m.To, m.Volume.Name), m); err != nil {
+	if err := checkHomeUnmoved(t.incomingVolume(m.To, m.Volume.Name), m); err != nil {
 		return err
 	}
 	if m.From == "" || m.From == m.To {

@@ -43,7 +43,7 @@ func stagedOf(run *api.Job) staged {
 	return s
 }
 
-func (t *Table) from(first staged) iter.Seq[string] {
+func (t *Table) runsFrom(first staged) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		t.stages.Ascend(first, func(s staged) bool {
 			return s.parent == first.parent && s.stage == first.stage && yield(s.name)
@@ -53,12 +53,12 @@ func (t *Table) from(first staged) iter.Seq[string] {
 
 // In yields the parent's runs in a stage, oldest first. The table must not change meanwhile.
 func (t *Table) In(parent string, stage Stage) iter.Seq[string] {
-	return t.from(staged{child: child{parent: parent}, stage: stage})
+	return t.runsFrom(staged{child: child{parent: parent}, stage: stage})
 }
 
 // FinishedAfter yields the parent's runs that have finished after a log index, in the order in which they did.
 func (t *Table) FinishedAfter(parent string, index uint64) iter.Seq[string] {
-	return t.from(staged{child{parent: parent, create: math.MaxUint64}, Finished, index})
+	return t.runsFrom(staged{child{parent: parent, create: math.MaxUint64}, Finished, index})
 }
 
 // LastFinish returns the log index at which a run of the parent last finished, or 0.
