@@ -16,10 +16,13 @@ func (s *Supervisor) Subscription() (*rpc.Subscription, <-chan struct{}) {
 	changed := s.resubscribed.Wait()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.running || (!s.status.Subscription.Edge && len(s.status.Subscription.Names) == 0) {
+	if !s.running {
 		return nil, changed
 	}
 	subscription := s.status.Subscription
+	if !subscription.Edge && len(subscription.Names) == 0 {
+		return nil, changed
+	}
 	return &subscription, changed
 }
 

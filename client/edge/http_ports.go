@@ -107,7 +107,8 @@ func (s *Supervisor) openPort(scheme string, port int, running socketFiles) erro
 		return syscall.EADDRINUSE
 	}
 	hosts := []string{s.cfg.Ingress.Bind}
-	if s.cfg.Dev && strings.HasPrefix(hosts[0], "127.") && hosts[0] != "127.0.0.1" {
+	otherLoopback := strings.HasPrefix(hosts[0], "127.") && hosts[0] != "127.0.0.1"
+	if s.cfg.Dev && otherLoopback {
 		hosts = append(hosts, "127.0.0.1") // .localhost names always resolve to this address
 	}
 	if slices.Contains(hosts, "127.0.0.1") {

@@ -25,7 +25,11 @@ func (n *networkState) jobMember(address netip.Addr) *driver.Member {
 // instances of that job are on this node.
 func (n *networkState) hides(caller netip.Addr, service *model.Service) bool {
 	m := n.jobMember(caller)
-	if m == nil || m.NamesOf != service.Job || !slices.Contains(m.JobNames, service.Task) {
+	if m == nil {
+		return false
+	}
+	inOwnJob := m.NamesOf == service.Job && slices.Contains(m.JobNames, service.Task)
+	if !inOwnJob {
 		return false
 	}
 	name := api.ServiceName(service.Job, service.Task)

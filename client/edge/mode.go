@@ -43,11 +43,10 @@ func (s *Supervisor) Public() bool {
 // SetMode opens or closes the edge's ports, and waits until Run has replaced the process. The mode lasts across
 // restarts. api.EdgeModeLocal is only a default, so it never overrides another mode.
 func (s *Supervisor) SetMode(ctx context.Context, mode api.EdgeMode) (err error) {
-	switch {
-	case s.cfg.Switchable:
-	case s.configured.Enabled == (mode != api.EdgeModeOff):
-		return nil
-	default:
+	if !s.cfg.Switchable {
+		if s.configured.Enabled == (mode != api.EdgeModeOff) {
+			return nil
+		}
 		return api.Errorf(api.CodeConflict, "the agent was started with -edge=%t or an edge block, which takes precedence. Change that, and restart the agent", s.configured.Enabled)
 	}
 	if err := s.switchMode(mode); err != nil {
@@ -66,7 +65,10 @@ func (s *Supervisor) SetMode(ctx context.Context, mode api.EdgeMode) (err error)
 func (s *Supervisor) switchMode(mode api.EdgeMode) error {
 	s.updating.Lock()
 	defer s.updating.Unlock()
-	if mode == s.mode || (mode == api.EdgeModeLocal && s.mode != "") {
+	if mode == s.mode {
+		return nil
+	}
+	if mode == api.EdgeModeLocal && s.mode != "" { // The default never overrides another mode.
 		return nil
 	}
 	next := &Supervisor{cfg: s.cfg, log: s.log, listeners: socketFiles{}, yielded: s.yielded}

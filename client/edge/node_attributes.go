@@ -68,7 +68,8 @@ func (s *Supervisor) Fingerprint(n *api.Node) {
 		n.Attributes["edge.trouble"] = fmt.Sprintf("%.500s", strings.Join(problems, "; "))
 	}
 	// The process only starts with the first instance, but the scheduler must know before it places that one.
-	if (os.Geteuid() != 0 && !latest.DNS.IsValid()) || unsupported(s.blockErr) || latest.NamesError != "" {
+	lacksPrivileges := os.Geteuid() != 0 && !latest.DNS.IsValid()
+	if lacksPrivileges || unsupported(s.blockErr) || latest.NamesError != "" {
 		n.Attributes[api.AttributeUnprotected] = "true"
 	}
 	if problem := cmp.Or(s.driverProblem, s.blockProblem, latest.NamesError); problem != "" {
@@ -82,7 +83,9 @@ func (s *Supervisor) Fingerprint(n *api.Node) {
 // networkProblems returns what is wrong with the machine's network. s.mu must be held.
 func (s *Supervisor) networkProblems(latest *status) (problems []string) {
 	// The tunnel's routes can hide a part of another network before the node has a block, and a VPN can come up later.
-	if network := s.table.network(); s.blockErr == nil && (network.Address.IsValid() || latest.DNS.IsValid()) {
+	network := s.table.network()
+	rangeInUse := network.Address.IsValid() || latest.DNS.IsValid()
+	if s.blockErr == nil && rangeInUse {
 		if err := vip.CheckUnused(network.Prefix()); err != nil {
 			problems = append(problems, err.Error())
 		}
@@ -96,16 +99,21 @@ func (s *Supervisor) networkProblems(latest *status) (problems []string) {
 // UsesPort reports whether the edge accepts traffic on the given IP address and port. An empty address means any.
 func (s *Supervisor) UsesPort(address string, port int, udp bool) bool {
 	in := s.Ingress()
-	if !in.Enabled || (in.Bind != "" && address != "" && in.Bind != address) {
+	otherAddress := in.Bind != "" && address != "" && in.Bind != address
+	if !in.Enabled || otherAddress {
 		return false
 	}
-	if !udp && (port == in.HTTPPort || port == in.HTTPSPort) {
+	webPort := port == in.HTTPPort || port == in.HTTPSPort
+	if !udp && webPort {
 		return true
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	u := s.table.Update
-	return u != nil && u.Ingress != nil && slices.ContainsFunc(u.Ingress.Ports, func(p model.IngressPort) bool {
+	if u == nil || u.Ingress == nil {
+		return false
+	}
+	return slices.ContainsFunc(u.Ingress.Ports, func(p model.IngressPort) bool {
 		return p.Listen == port && p.UDP == udp
 	})
 }

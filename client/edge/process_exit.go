@@ -108,7 +108,8 @@ func (p *process) runUntilExit(stopped context.Context, stopAccepting func()) {
 	p.serving.Wait()
 	// A signal must not open the ports of running instances.
 	guarding := stopped.Err() != nil && !p.fixed.Settings.Dev && len(p.network.Load().Members) > 0
-	if p.names != nil && !replaced && !guarding {
+	keepRules := replaced || guarding
+	if p.names != nil && !keepRules {
 		if err := p.names.uninstall(); err != nil {
 			p.log.Error("failed to remove the nftables table", "error", err)
 		}
@@ -141,7 +142,9 @@ func StopGuarded(dir string) (running, guarded bool, err error) {
 	var table savedTable
 	if call(context.Background(), dir, request{Method: methodTable}, &table) == nil {
 		n := table.network()
-		guarded = len(n.Members) > 0 && n.Address.IsValid() && terminate(dir)
+		if len(n.Members) > 0 && n.Address.IsValid() {
+			guarded = terminate(dir)
+		}
 	}
 	running, err = Stop(dir)
 	return running || guarded, guarded, err

@@ -125,7 +125,8 @@ func (g *memoryGuard) limitGarbage(needed int64) {
 
 // setGC avoids needless calls, because they stop the world. g.mu must be held.
 func (g *memoryGuard) setGC(percent int, limit int64) {
-	if !g.tuneGC || (percent == g.gcPercent && limit == g.gcLimit) {
+	unchanged := percent == g.gcPercent && limit == g.gcLimit
+	if !g.tuneGC || unchanged {
 		return
 	}
 	g.gcPercent = percent

@@ -32,15 +32,16 @@ func (s *Supervisor) ensureProcess(ctx context.Context) {
 	var err error
 	problem := "the edge process failed to start"
 	switch {
-	case s.current == nil && !in.Block.IsValid() && !s.cfg.Ingress.Enabled: // there is nothing to serve
 	case s.current == nil:
-		all := maps.Clone(s.listeners)
-		maps.Copy(all, s.held)
-		err = s.start(ctx, in, all)
+		hasWork := in.Block.IsValid() || s.cfg.Ingress.Enabled
+		if hasWork {
+			all := maps.Clone(s.listeners)
+			maps.Copy(all, s.held)
+			err = s.start(ctx, in, all)
+		}
 	case old.Stopping:
 		err = s.replace(ctx, in)
-	case old.Build != s.build || !reflect.DeepEqual(old.Settings, in.Settings) ||
-		(in.Block.IsValid() && !in.Block.Contains(old.DNS)):
+	case old.differsFrom(&in):
 		problem = "the edge process will keep its old version and settings until the agent restarts, because its replacement failed to start"
 		in.RequireNames = old.DNS.IsValid()
 		err = s.replace(ctx, in)
@@ -48,8 +49,11 @@ func (s *Supervisor) ensureProcess(ctx context.Context) {
 	s.holdNameSockets()
 	if err == nil {
 		problem = ""
-	} else if problem = fmt.Sprintf("%s: %v. See %s", problem, err, s.LogPath()); problem != oldProblem {
-		s.log.Error(problem)
+	} else {
+		problem = fmt.Sprintf("%s: %v. See %s", problem, err, s.LogPath())
+		if problem != oldProblem {
+			s.log.Error(problem)
+		}
 	}
 	s.change(func() {
 		s.startProblem = problem
@@ -57,6 +61,14 @@ func (s *Supervisor) ensureProcess(ctx context.Context) {
 		s.running = s.current != nil
 	})
 	s.resubscribed.Notify()
+}
+
+// differsFrom reports whether the running process has another build, other settings or another block than a new one.
+func (s *status) differsFrom(in *startup) bool {
+	if s.Build != in.Build || !reflect.DeepEqual(s.Settings, in.Settings) {
+		return true
+	}
+	return in.Block.IsValid() && !in.Block.Contains(s.DNS)
 }
 
 // holdNameSockets keeps the sockets for DNS and service addresses open in the agent. If the process crashes, queries

@@ -39,7 +39,11 @@ func lastingAddresses() (addresses []netip.Addr) {
 	slices.SortStableFunc(all, func(a, b netlink.Addr) int { return a.LinkIndex - b.LinkIndex })
 	for _, a := range all {
 		ip, ok := netip.AddrFromSlice(a.IP)
-		if ok && a.LinkIndex != loopback && a.Flags&(unix.IFA_F_TEMPORARY|unix.IFA_F_DEPRECATED) == 0 {
+		if !ok {
+			continue
+		}
+		shortLived := a.Flags&(unix.IFA_F_TEMPORARY|unix.IFA_F_DEPRECATED) != 0
+		if a.LinkIndex != loopback && !shortLived {
 			addresses = append(addresses, ip.Unmap())
 		}
 	}

@@ -91,7 +91,8 @@ func (s *Supervisor) saveTable(ctx context.Context) {
 		s.mu.Lock()
 		table, started := s.table, s.status != nil
 		s.mu.Unlock()
-		if started && (saved == nil || *saved != table) {
+		unsaved := saved == nil || *saved != table
+		if started && unsaved {
 			err := s.writeTable(table)
 			if err == nil {
 				saved = &table

@@ -162,8 +162,11 @@ func (n *serviceNames) reconcile() error {
 // install brings the kernel's table up to date. n.mu must be held.
 func (n *serviceNames) install(want vip.Redirect, state *networkState) error {
 	if want == n.installed {
-		if n.Block.Installed(want, n.applied.Members) &&
-			(state == n.applied || n.Block.SetMembers(want, state.Members) == nil) {
+		intact := n.Block.Installed(want, n.applied.Members)
+		if intact && state != n.applied {
+			intact = n.Block.SetMembers(want, state.Members) == nil
+		}
+		if intact {
 			n.applied = state
 			return n.Block.Renew(want, state.Members)
 		}

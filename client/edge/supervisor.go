@@ -152,12 +152,20 @@ func (s *Supervisor) Run(ctx context.Context, hasContainers func() bool) {
 	}
 	background.Wait()
 	s.Close()
-	if s.removed.Err() != nil || s.cfg.Dev || (!s.Public() && !hasContainers()) {
+	if !s.outlivesAgent(hasContainers) {
 		if err := s.remove(); err != nil {
 			s.log.Error("failed to stop the edge process", "error", err)
 		}
 	}
 	<-ctx.Done()
+}
+
+// outlivesAgent reports whether the process keeps running after Run returns.
+func (s *Supervisor) outlivesAgent(hasContainers func() bool) bool {
+	if s.removed.Err() != nil || s.cfg.Dev {
+		return false
+	}
+	return s.Public() || hasContainers()
 }
 
 // NodeRemoved stops the process permanently, because the node no longer belongs to the cluster. It does not block.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
-	"slices"
 	"syscall"
 
 	"cube/api"
@@ -40,8 +39,12 @@ func (s *Supervisor) claimBlock(network api.Network) (prefix netip.Prefix) {
 // case. After any other error, instances don't start.
 func unsupported(err error) bool {
 	errno, _ := errors.AsType[syscall.Errno](err)
-	return slices.Contains([]syscall.Errno{syscall.EPERM, syscall.EACCES, syscall.EPROTONOSUPPORT, syscall.EOPNOTSUPP,
-		syscall.EAFNOSUPPORT, syscall.EINVAL}, errno) || (err != nil && os.Geteuid() != 0)
+	switch errno {
+	case syscall.EPERM, syscall.EACCES, syscall.EPROTONOSUPPORT, syscall.EOPNOTSUPP, syscall.EAFNOSUPPORT,
+		syscall.EINVAL:
+		return true
+	}
+	return err != nil && os.Geteuid() != 0
 }
 
 // describeNamesError adds a suggested fix to kernel errors.

@@ -89,13 +89,15 @@ func (s *Supervisor) addMember(m driver.Member, subnet netip.Prefix, taken []net
 		members = append(members, other)
 	}
 	if !known {
-		err = s.checkPortsFree(m)
+		if err := s.checkPortsFree(m); err != nil {
+			return m, err
+		}
 	}
-	if err == nil && m.OwnNetwork() && !subnet.Contains(m.Address) {
+	if m.OwnNetwork() && !subnet.Contains(m.Address) {
 		m.Address, err = s.nextAddress(subnet, used)
-	}
-	if err != nil {
-		return m, err
+		if err != nil {
+			return m, err
+		}
 	}
 	s.settled[m.Key] = time.Time{}
 	s.setMembers(append(members, m))
@@ -181,7 +183,9 @@ func (s *Supervisor) merge(running []driver.Member, containers bool, began time.
 		_, listed := missing[m.Key]
 		delete(missing, m.Key)
 		at, attached := s.settled[m.Key]
-		if listed || m.Container != containers || (attached && (at.IsZero() || !at.Before(began))) {
+		otherKind := m.Container != containers
+		tooNewForList := attached && (at.IsZero() || !at.Before(began))
+		if listed || otherKind || tooNewForList {
 			members = append(members, m)
 		} else {
 			delete(s.settled, m.Key)

@@ -80,8 +80,11 @@ func (s *Supervisor) SetNetwork(n api.NodeNetwork) {
 
 // outdated reports whether the running process lacks the block that it should have. s.mu must be held.
 func (s *Supervisor) outdated() bool {
-	return s.status.Settings.Network.Prefix() != s.table.network().Prefix() ||
-		(s.blockErr == nil && s.startProblem == "" && !s.status.DNS.IsValid() && s.status.NamesError == "")
+	if s.status.Settings.Network.Prefix() != s.table.network().Prefix() {
+		return true
+	}
+	hasFailed := s.blockErr != nil || s.startProblem != "" || s.status.NamesError != ""
+	return !hasFailed && !s.status.DNS.IsValid()
 }
 
 // Bridge implements driver.PrivateNetwork. It starts the process if necessary, and waits for it.
@@ -183,7 +186,7 @@ func (s *Supervisor) keepHostFirewallOpen(ctx context.Context) {
 	}
 }
 
-// openHostFirewall is slow. Unless it is told to check, it only acts for the first task that needs forwarding.
+// openHostFirewall is slow. Unless check is set, it does nothing once the firewall is open for forwarding.
 func (s *Supervisor) openHostFirewall(ctx context.Context, check bool) {
 	if !check && s.openToForward.Load() {
 		return
@@ -195,7 +198,8 @@ func (s *Supervisor) openHostFirewall(ctx context.Context, check bool) {
 	}
 	forwarded := slices.ContainsFunc(s.network().Members, forwardedByCube())
 	err := vip.OpenHostFirewall(ctx, forwarded)
-	if err != nil && !s.openingFailed && ctx.Err() == nil {
+	firstFailure := err != nil && !s.openingFailed
+	if firstFailure && ctx.Err() == nil {
 		s.log.Warn("failed to add a rule to the machine's firewall, which may block the tasks' traffic", "error", err)
 	}
 	s.openingFailed = err != nil

@@ -90,7 +90,10 @@ func (s *Supervisor) awaitNoRoutes(ctx context.Context) (none bool) {
 	defer cancel()
 	s.waitFor(ctx, func() bool {
 		u := s.table.Update
-		none = u != nil && u.Ingress != nil && u.Ingress.UIHost == "" &&
+		if u == nil || u.Ingress == nil {
+			return false
+		}
+		none = u.Ingress.UIHost == "" &&
 			!slices.ContainsFunc(u.Ingress.Routes, func(r model.IngressRoute) bool { return !r.Stopped })
 		return none
 	})

@@ -63,7 +63,11 @@ func (c *cache) put(q question, answer *dns.Msg) {
 		ttl = min(ttl, r.Header().Ttl)
 	}
 	answer.Compress = true
-	if packed, err := answer.Pack(); err == nil && ttl > 0 && len(packed) <= maxUDPSize {
+	packed, err := answer.Pack()
+	if err != nil {
+		return
+	}
+	if ttl > 0 && len(packed) <= maxUDPSize {
 		// Copy the result, because Pack sizes its buffer for the uncompressed message, which can be much larger.
 		c.entries.Add(q, cacheEntry{slices.Clone(packed), time.Now(), ttl})
 	}

@@ -55,7 +55,8 @@ func (s *Server) forward(client netip.Addr, query, reply *dns.Msg) int {
 		f.cache.put(q, answer)
 	}
 	reply.Answer, reply.Ns, reply.Extra = answer.Answer, answer.Ns, answer.Extra
-	reply.AuthenticatedData = answer.AuthenticatedData && (q.dnssec || query.AuthenticatedData)
+	understandsAD := q.dnssec || query.AuthenticatedData
+	reply.AuthenticatedData = answer.AuthenticatedData && understandsAD
 	return answer.Rcode
 }
 
@@ -82,7 +83,10 @@ func newForwarder(servers []string) *forwarder {
 
 // responsibleFor returns the forwarder that can resolve a name.
 func (f *forwarder) responsibleFor(name string) *forwarder {
-	if len(f.lanServers) > 0 && (dns.CountLabel(name) == 1 || strings.HasSuffix(name, ".local.")) {
+	if len(f.lanServers) == 0 {
+		return f
+	}
+	if dns.CountLabel(name) == 1 || strings.HasSuffix(name, ".local.") {
 		return &forwarder{servers: f.lanServers}
 	}
 	return f
@@ -140,14 +144,21 @@ func ask(ctx context.Context, server string, q question) *dns.Msg {
 		query.Extra = nil
 		answer, err = exchange(ctx, "udp", server, query)
 	}
-	if answer != nil && (answer.Truncated || err != nil) { // Some servers ignore the size limit.
+	unreadable := answer != nil && err != nil // Some servers ignore the size limit.
+	truncated := answer != nil && answer.Truncated
+	if unreadable || truncated {
 		answer, err = exchange(ctx, "tcp", server, query)
 	}
-	if err != nil || (answer.Rcode != dns.RcodeSuccess && answer.Rcode != dns.RcodeNameError) {
+	if err != nil {
 		return nil
 	}
-	if asked := answer.Question; len(asked) != 1 || asked[0].Qtype != q.kind ||
-		!strings.EqualFold(asked[0].Name, q.name) {
+	if answer.Rcode != dns.RcodeSuccess && answer.Rcode != dns.RcodeNameError {
+		return nil
+	}
+	if len(answer.Question) != 1 {
+		return nil
+	}
+	if asked := answer.Question[0]; asked.Qtype != q.kind || !strings.EqualFold(asked.Name, q.name) {
 		return nil
 	}
 	answer.Extra = slices.DeleteFunc(answer.Extra, func(r dns.RR) bool { return r.Header().Rrtype == dns.TypeOPT })

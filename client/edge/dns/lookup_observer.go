@@ -15,7 +15,8 @@ type LookupObserver interface {
 
 // observedAnswer is like answer, but informs Config.Lookups.
 func (s *Server) observedAnswer(client netip.Addr, query, reply *dns.Msg) int {
-	if s.config.Lookups == nil || len(query.Question) != 1 || query.Question[0].Qtype != dns.TypeA {
+	asksForIPv4 := len(query.Question) == 1 && query.Question[0].Qtype == dns.TypeA
+	if s.config.Lookups == nil || !asksForIPv4 {
 		return s.answer(client, query, reply)
 	}
 	name := strings.ToLower(strings.TrimSuffix(query.Question[0].Name, "."))

@@ -91,6 +91,7 @@ func (s *Server) answer(client netip.Addr, query, reply *dns.Msg) int {
 	q := query.Question[0]
 	name := strings.ToLower(q.Name)
 	edns := query.IsEdns0()
+	asksForAddress := q.Qtype == dns.TypeA || q.Qtype == dns.TypeAAAA
 	switch {
 	case edns != nil && edns.Version() != 0:
 		return dns.RcodeBadVers
@@ -100,7 +101,7 @@ func (s *Server) answer(client netip.Addr, query, reply *dns.Msg) int {
 		return dns.RcodeRefused
 	case name == zone || strings.HasSuffix(name, "."+zone):
 		return authoritative(reply, zone, s.answerInZone(client, name, reply))
-	case dns.CountLabel(name) == 1 && (q.Qtype == dns.TypeA || q.Qtype == dns.TypeAAAA):
+	case dns.CountLabel(name) == 1 && asksForAddress:
 		// Resolvers try the bare name after the search list, so it is no service. It may be a machine on the LAN. Many
 		// name servers refuse single words, which must not make a misspelled service look like a temporary failure.
 		if s.forward(client, query, reply) == dns.RcodeSuccess {

@@ -65,11 +65,12 @@ func (s *Server) answerInZone(client netip.Addr, name string, reply *dns.Msg) in
 	}
 	service, err := s.lookup(client, name)
 	switch {
-	case errors.Is(err, table.ErrNotFound),
-		err == nil && s.config.Hides != nil && s.config.Hides(client, service.Spec()):
+	case errors.Is(err, table.ErrNotFound):
 		return dns.RcodeNameError
 	case err != nil:
 		return dns.RcodeServerFailure
+	case s.config.Hides != nil && s.config.Hides(client, service.Spec()):
+		return dns.RcodeNameError
 	case port != "":
 		return answerSRV(service.Spec(), s.namespaceOf(client), port[1:], protocol, reply)
 	case !service.Spec().Address.IsValid():
@@ -109,7 +110,10 @@ func wellFormed(name string) bool {
 	if labels[n-1] == "ns" {
 		n -= 2
 	}
-	return n == 1 || n == 2 || (n == 3 && strings.Trim(labels[0], "0123456789") == "")
+	if n == 3 {
+		return strings.Trim(labels[0], "0123456789") == "" // The slot is a number.
+	}
+	return n == 1 || n == 2
 }
 
 func answerAddress(addr netip.Addr, reply *dns.Msg) int {
@@ -124,10 +128,17 @@ func answerAddress(addr netip.Addr, reply *dns.Msg) int {
 // answerSRV lists the slots that have a healthy instance, as a caller in the namespace own names them.
 func answerSRV(service *model.Service, own, label, protocol string, reply *dns.Msg) int {
 	i := slices.IndexFunc(service.Ports, func(p api.ServicePort) bool {
-		return strings.EqualFold(p.Label, label) && ((p.UDP && protocol == "_udp") || (!p.UDP && protocol == "_tcp"))
+		portProtocol := "_tcp"
+		if p.UDP {
+			portProtocol = "_udp"
+		}
+		return strings.EqualFold(p.Label, label) && protocol == portProtocol
 	})
+	if i < 0 || service.Ports[i].At == 0 {
+		return dns.RcodeNameError
+	}
 	// A label with a slash refers to a port that exists only in older versions of the job.
-	if i < 0 || service.Ports[i].At == 0 || strings.Contains(label, "/") {
+	if strings.Contains(label, "/") {
 		return dns.RcodeNameError
 	}
 	q := reply.Question[0]

@@ -21,8 +21,11 @@ func searchList(job, path string) []string {
 	list := []string{own, namespace}
 	for _, domain := range resolverFilesAt(path).read().Search {
 		domain = strings.TrimSuffix(domain, ".")
+		if domain == "" {
+			continue
+		}
 		fits := len(strings.Join(list, " ")+" "+domain) <= maxSearchLength
-		if domain != "" && fits && !dns.IsSubDomain(zone, domain+".") {
+		if fits && !dns.IsSubDomain(zone, domain+".") {
 			list = append(list, domain)
 		}
 	}

@@ -45,15 +45,21 @@ func (u *upstreams) current() *forwarder {
 func (u *upstreams) reload() {
 	settings := u.files.read()
 	servers, lan := u.usable(settings.Servers), u.usable(settings.lanServers)
-	switch old := u.forwarder.Load(); {
-	case len(servers) == 0 && old == nil:
-		u.forwarder.Store(newForwarder([]string{"127.0.0.1:53"})) // the default in resolv.conf(5)
-	case len(servers) == 0: // The file is probably being rewritten.
-	case old == nil || !slices.Equal(servers, old.servers) || !slices.Equal(lan, old.lanServers):
-		f := newForwarder(servers)
-		f.lanServers = lan
-		u.forwarder.Store(f)
+	old := u.forwarder.Load()
+	if len(servers) == 0 {
+		// Keep the old servers, if there are any. The file is probably being rewritten.
+		if old == nil {
+			u.forwarder.Store(newForwarder([]string{"127.0.0.1:53"})) // the default in resolv.conf(5)
+		}
+		return
 	}
+	unchanged := old != nil && slices.Equal(servers, old.servers) && slices.Equal(lan, old.lanServers)
+	if unchanged {
+		return
+	}
+	f := newForwarder(servers)
+	f.lanServers = lan
+	u.forwarder.Store(f)
 }
 
 func (u *upstreams) usable(listed []string) (servers []string) {

@@ -52,10 +52,15 @@ func (r *Recorder) SetIngress(in *model.Ingress) {
 		closed[[2]string{m.Job, m.Host}] = true
 	}
 	for i := range in.Routes {
-		if x := &in.Routes[i]; x.Service != "" && !x.ScaledToZero && !closed[[2]string{x.Job, x.Host}] {
-			add(rpc.RouteKey{Service: x.Service, Pattern: x.Pattern()})
-			services[x.Service] = r.samples[x.Service]
+		x := &in.Routes[i]
+		if x.Service == "" || x.ScaledToZero {
+			continue
 		}
+		if closed[[2]string{x.Job, x.Host}] {
+			continue
+		}
+		add(rpc.RouteKey{Service: x.Service, Pattern: x.Pattern()})
+		services[x.Service] = r.samples[x.Service]
 	}
 	for _, p := range in.Ports {
 		add(rpc.RouteKey{Service: p.Service, Exposed: p.Port})
@@ -89,7 +94,8 @@ func (r *Recorder) Record(q Request, now time.Time) {
 	if state.failing && !was {
 		r.began.Notify()
 	}
-	if q.Version == 0 || q.Outcome == api.OutcomeRejected || v == provoked {
+	saysNothingOfProgram := q.Outcome == api.OutcomeRejected || v == provoked
+	if q.Version == 0 || saysNothingOfProgram {
 		return
 	}
 	s := r.samples[q.Route.Service]

@@ -60,7 +60,7 @@ func (r *route) add(q *Request, now time.Time) {
 		return
 	}
 	mayBeLongPoll := q.Outcome == api.OutcomeAbandoned && !r.usual.has(q.exactKey())
-	if !mayBeLongPoll { // That only counts if nobody is served.
+	if !mayBeLongPoll { // An abandoned long poll only adds to the streak, which any served request ends.
 		r.periods[0].requests++
 		r.periods[0].failed++
 	}
@@ -100,14 +100,26 @@ func (r *route) advance(now time.Time) {
 		r.periods[0] = counts{}
 	}
 
-	calm := now.Sub(r.failedAt)
-	recent := r.latest(1 + goodPeriods)
-	switch {
-	case calm >= forgetAfter, r.failing && !r.down() && recent.requests > 0 && recent.percent() < goodPercent,
-		calm >= window*period && ((r.failing && r.answers >= goodAnswers) ||
-			(!r.failing && r.streak > 0 && r.answers > 0)):
+	if r.failureIsOver(now.Sub(r.failedAt)) {
 		*r = route{periodEnd: r.periodEnd, usual: r.usual}
 	}
+}
+
+// failureIsOver reports whether the route's failures can be forgotten. calm is the time since the last one.
+func (r *route) failureIsOver(calm time.Duration) bool {
+	if calm >= forgetAfter {
+		return true
+	}
+	calmWindow := calm >= window*period
+	if !r.failing {
+		return calmWindow && r.streak > 0 && r.answers > 0
+	}
+	recent := r.latest(1 + goodPeriods)
+	mostlyServed := recent.requests > 0 && recent.percent() < goodPercent
+	if !r.down() && mostlyServed {
+		return true
+	}
+	return calmWindow && r.answers >= goodAnswers
 }
 
 func (r *route) latest(periods int) (sum counts) {

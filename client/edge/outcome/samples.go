@@ -53,7 +53,8 @@ func FingerprintOf(visitor netip.Addr, parts ...string) Fingerprint {
 func HashHeaders(header http.Header) (sum uint32) {
 	for name, values := range header {
 		hash := hashText(offset, name)
-		if (name == "Accept" || name == "Content-Type") && len(values) > 0 {
+		listsTypes := name == "Accept" || name == "Content-Type"
+		if listsTypes && len(values) > 0 {
 			mediaTypes, _, _ := strings.Cut(values[0], ";") // A form's boundary is random.
 			hash = hashText(hash, mediaTypes)
 		}

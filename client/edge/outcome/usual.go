@@ -6,7 +6,7 @@ import (
 	"cube/api"
 )
 
-// crowdSpan is the time within which three visitors must fail for their requests to be no scanner's.
+// crowdSpan is the time within which three visitors must fail. Then their requests are not taken for a scanner's.
 const crowdSpan = time.Minute
 
 // usual tells a route's real failures from those that a stranger provokes with an odd method, path, header or body.
@@ -58,9 +58,13 @@ func (u *usual) noteServed(q *Request) {
 	u.add(q.exactKey())
 }
 
-// hasWorked reports whether the route has served such a request. Another visitor's body may be anything.
+// hasWorked reports whether the route has served such a request. A request with a body only counts if it was from the
+// same visitor, because another visitor's body may be anything.
 func (u *usual) hasWorked(q *Request) bool {
-	return u.has(q.visitorKey()) || (!q.HasBody && u.has(q.exactKey()))
+	if u.has(q.visitorKey()) {
+		return true
+	}
+	return !q.HasBody && u.has(q.exactKey())
 }
 
 // noteFailed records a failure, and says whether to believe it.
@@ -73,9 +77,11 @@ func (u *usual) noteFailed(q *Request, now time.Time) verdict {
 		return provoked
 	}
 	pageWorked := u.has(q.pageKey())
-	// With nothing to compare, a page that fails again is all that tells a real client from a scanner, which moves on.
-	insists := !u.hasServed && (u.failed[0].at.IsZero() || u.has(q.failedKey()))
+	insists := false
 	if !u.hasServed {
+		// There is nothing to compare with. A real client retries a page that fails, while a scanner moves on.
+		firstFailure := u.failed[0].at.IsZero()
+		insists = firstFailure || u.has(q.failedKey())
 		u.add(q.failedKey())
 	}
 	span := crowdSpan

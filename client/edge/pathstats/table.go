@@ -148,6 +148,7 @@ func isID(segment string) bool {
 			capitals++
 		}
 	}
-	return digits >= 3 || (digits > 0 && digits == len(segment)) ||
-		(len(segment) >= 12 && 3*(digits+capitals) >= len(segment))
+	isNumber := digits > 0 && digits == len(segment)
+	looksRandom := len(segment) >= 12 && 3*(digits+capitals) >= len(segment)
+	return digits >= 3 || isNumber || looksRandom
 }

@@ -66,7 +66,8 @@ func (c *Counter) ensure(caller api.SlotName, target model.RefusedTarget, now ti
 			sameKind++
 		}
 	}
-	if sameKind >= maxTargets || (list == nil && len(c.byCaller) >= maxCallers) {
+	tooManyCallers := list == nil && len(c.byCaller) >= maxCallers
+	if sameKind >= maxTargets || tooManyCallers {
 		return nil
 	}
 	if c.byCaller == nil {

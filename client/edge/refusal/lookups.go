@@ -76,9 +76,11 @@ func (l *Lookups) queriesOf(client netip.Addr) *queries {
 // Failed notes that a query has found no such name.
 func (l *Lookups) Failed(client netip.Addr, name string) {
 	caller, known := l.Caller(client)
+	if !known {
+		return
+	}
 	name, inZone := strings.CutSuffix(name, "."+api.Zone)
 	switch {
-	case !known:
 	case inZone:
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -105,7 +107,10 @@ func (l *Lookups) judge(q *queries, caller api.SlotName, namesOf, name string) {
 	}
 	job := "." + api.JobDomain(namesOf)
 	namespace := strings.TrimPrefix(job, "."+api.ShortName(namesOf))
-	if !paired(job, namespace) && !paired(namespace, job) && time.Since(q.overflowed) > queryMemory {
+	if paired(job, namespace) || paired(namespace, job) {
+		return // The query was only a step through the search list.
+	}
+	if time.Since(q.overflowed) > queryMemory {
 		l.Counter.Add(caller, model.RefusedTarget{Kind: api.UnresolvedName, Name: name}, n)
 	}
 }

@@ -23,7 +23,11 @@ type target struct {
 }
 
 func (t target) matches(port api.ServicePort) bool {
-	return port.UDP == t.udp && (port.Label == t.label || (t.at != 0 && port.At == t.at))
+	if port.UDP != t.udp {
+		return false
+	}
+	sameNumber := t.at != 0 && port.At == t.at
+	return port.Label == t.label || sameNumber
 }
 
 // connect calls dial for each instance in turn until a call succeeds or holdTime has elapsed. The caller must release

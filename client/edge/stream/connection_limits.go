@@ -58,7 +58,8 @@ func (l *limit) acquire(client netip.Addr) (release func(), err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	guaranteed := l.byClient[client] < l.sure && l.total < l.max+l.sure*maxContainers
-	if (l.total >= l.max && !guaranteed) || l.byClient[client] >= l.max/4 {
+	full := l.total >= l.max && !guaranteed
+	if full || l.byClient[client] >= l.max/4 {
 		return nil, l.refuse("client", client, "from_client", l.byClient[client], "total", l.total)
 	}
 	l.total++

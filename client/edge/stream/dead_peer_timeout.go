@@ -27,7 +27,8 @@ func (c *connection) awaitDelivery(remaining *net.TCPConn) {
 	for stalled := time.Duration(0); stalled < stalledTimeout; stalled += deliveryInterval {
 		relayed := c.halfClosed.Load()
 		s := tcpstate.Of(remaining)
-		if !s.Open || (relayed && !s.Pending) {
+		allDelivered := relayed && !s.Pending
+		if !s.Open || allDelivered {
 			return
 		}
 		if s.Delivered != delivered {

@@ -129,12 +129,13 @@ func (p *Proxy) Enforce() {
 	p.permitsMu.Lock()
 	defer p.permitsMu.Unlock()
 	for key, held := range p.permits {
-		switch caller, known := p.Caller(key.from); {
-		case known && caller != key.caller: // The address's new owner must not inherit a UDP flow.
-		case key.forbidden():
+		caller, known := p.Caller(key.from)
+		reassigned := known && caller != key.caller // The address's new owner must not inherit a UDP flow.
+		if !reassigned {
+			if !key.forbidden() {
+				continue
+			}
 			p.countRefusal(key)
-		default:
-			continue
 		}
 		held.revoke()
 		delete(p.permits, key)

@@ -214,7 +214,8 @@ func (u *udpProxy) run(ctx context.Context, f *flow) {
 		defer time.AfterFunc(holdTime, detach).Stop() // This backend was a last resort, so choose again soon.
 	}
 	err = u.relayReplies(f, instance)
-	if ctx.Err() == nil && revoked.Err() == nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+	closedByProxy := ctx.Err() != nil || revoked.Err() != nil
+	if !closedByProxy && !errors.Is(err, os.ErrDeadlineExceeded) {
 		backend.Eject()
 	}
 }

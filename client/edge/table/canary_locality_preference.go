@@ -15,7 +15,11 @@ func bestRanked(best, all []*Backend, r *Request, wantCanary bool, reach model.D
 	lowest, start := 0, rand.IntN(max(1, len(all)))
 	for i := range all {
 		b := all[(start+i)%len(all)]
-		if !b.usable || (b.state.Lost() && !r.Lost) || slices.Contains(r.Tried, b) {
+		if !b.usable {
+			continue
+		}
+		lostAndUnwanted := b.state.Lost() && !r.Lost
+		if lostAndUnwanted || slices.Contains(r.Tried, b) {
 			continue
 		}
 		p := b.penalty(r, wantCanary, reach, now)
@@ -47,12 +51,12 @@ const (
 )
 
 func (b *Backend) penalty(r *Request, wantCanary bool, reach model.Distance, now time.Time) (p int) {
-	switch {
-	case b.distance <= reach:
-	case b.distance == model.OtherDatacenter:
-		p += penaltyOtherDatacenter
-	default:
-		p += penaltyOtherNode
+	if b.distance > reach {
+		if b.distance == model.OtherDatacenter {
+			p += penaltyOtherDatacenter
+		} else {
+			p += penaltyOtherNode
+		}
 	}
 	if r.Canary != nil && b.canary != wantCanary {
 		p += penaltyOtherVersion

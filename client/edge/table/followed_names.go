@@ -77,8 +77,11 @@ func (t *Table) find(name string, now time.Time) *Service {
 func (t *Table) follow(name string, now time.Time) *Service {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.services[name] == nil && len(t.services)-len(t.routed) >= rpc.MaxFollowedNames && !t.evict() {
-		return nil
+	full := len(t.services)-len(t.routed) >= rpc.MaxFollowedNames
+	if t.services[name] == nil && full {
+		if !t.evict() {
+			return nil
+		}
 	}
 	defer t.requested.Notify()
 	return t.ensure(name, now)
@@ -89,12 +92,12 @@ func (t *Table) follow(name string, now time.Time) *Service {
 func (t *Table) evict() bool {
 	counts := map[api.Root]int{}
 	for name, s := range t.services {
-		if spec := s.Spec(); !t.routed[name] && spec.Version != 0 && !spec.Missing {
+		if !t.routed[name] && s.resolves() {
 			counts[s.namespace()]++
 		}
 	}
 	rank := func(s *Service) int {
-		if spec := s.Spec(); spec.Version == 0 || spec.Missing {
+		if !s.resolves() {
 			return 0
 		}
 		return 1 + len(t.services) - counts[s.namespace()]
@@ -114,6 +117,12 @@ func (t *Table) evict() bool {
 	return victim != nil
 }
 
+// resolves reports whether a server has answered that the service exists.
+func (s *Service) resolves() bool {
+	spec := s.Spec()
+	return spec.Version != 0 && !spec.Missing
+}
+
 func (s *Service) namespace() api.Root {
 	spec := s.Spec()
 	if spec.Job != "" {
@@ -131,7 +140,7 @@ func (t *Table) dropUnused(now time.Time) {
 	// A resolver in job web only tries "db" once it hears that "db.web" doesn't exist, so that answer is needed too.
 	resolving := map[string]bool{}
 	for name, s := range t.services {
-		if spec := s.Spec(); spec.Version != 0 && !spec.Missing {
+		if s.resolves() {
 			resolving[firstLabel(name)] = true
 		}
 	}
@@ -142,7 +151,8 @@ func (t *Table) dropUnused(now time.Time) {
 		}
 		// Connections go to an address, and count as a use of all the names that have it.
 		carrier := cmp.Or(t.byAddress[s.Spec().Address], s)
-		if t.routed[name] || s.active.Load() > 0 || carrier.active.Load() > 0 {
+		hasConnections := s.active.Load() > 0 || carrier.active.Load() > 0
+		if t.routed[name] || hasConnections {
 			s.usedAt.Store(now.UnixNano())
 		} else if now.UnixNano()-max(s.usedAt.Load(), carrier.usedAt.Load()) > int64(keep) {
 			t.drop(s)

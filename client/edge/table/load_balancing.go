@@ -122,7 +122,10 @@ func lessBusy(backends []*Backend, now time.Time) *Backend {
 func draw(backends []*Backend, now time.Time) *Backend {
 	for attempt := 0; ; attempt++ {
 		b := backends[rand.IntN(len(backends))]
-		if attempt == 3 || b.healthyAt.IsZero() || now.Sub(b.healthyAt) > rand.N(slowStart) {
+		if attempt == 3 {
+			return b
+		}
+		if b.healthyAt.IsZero() || now.Sub(b.healthyAt) > rand.N(slowStart) {
 			return b
 		}
 	}

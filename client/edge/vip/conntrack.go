@@ -109,7 +109,8 @@ func (b *Block) deleteStaleFlows(r Redirect) error {
 	for _, entry := range entries {
 		original := parseTuple(entry, ctaOriginal)
 		socket := parseTuple(entry, ctaReply).source
-		if !(b.redirects(original, socket) && b.stale(r, original, socket)) && !misses(original, socket) {
+		staleRedirect := b.redirects(original, socket) && b.stale(r, original, socket)
+		if !staleRedirect && !misses(original, socket) {
 			continue
 		}
 		_, err := c.execute(ctDelete, netlink.Acknowledge, original.request(ctaOriginal))
@@ -155,9 +156,12 @@ func (b *Block) missesSandbox() func(original tuple, socket netip.AddrPort) bool
 	used[b.DNS()] = true
 	free := func(a netip.AddrPort) bool { return b.Contains(a.Addr()) && !used[IPv4(a.Addr())] }
 	return func(original tuple, socket netip.AddrPort) bool {
+		if original.protocol != unix.IPPROTO_UDP {
+			return false
+		}
 		target, ok := targets[original.destination.Port()]
-		astray := ok && socket.Addr() != target && !b.Contains(original.source.Addr())
-		return original.protocol == unix.IPPROTO_UDP && (astray || free(socket) || free(original.source))
+		leadsElsewhere := ok && socket.Addr() != target && !b.Contains(original.source.Addr())
+		return leadsElsewhere || free(socket) || free(original.source)
 	}
 }
 
@@ -166,8 +170,10 @@ func (b *Block) redirects(original tuple, socket netip.AddrPort) bool {
 	if original.destination == netip.AddrPortFrom(b.DNS(), 53) {
 		return true
 	}
-	return b.network.Services().Contains(IPv4(original.destination.Addr())) &&
-		(b.Contains(socket.Addr()) || socket == original.destination)
+	if !b.network.Services().Contains(IPv4(original.destination.Addr())) {
+		return false
+	}
+	return b.Contains(socket.Addr()) || socket == original.destination
 }
 
 func (b *Block) stale(r Redirect, original tuple, socket netip.AddrPort) bool {

@@ -51,7 +51,7 @@ func endForwarding() (err error) {
 }
 
 func machineInterfaces() (names []string) {
-	entries, _ := os.ReadDir(interfaceSettings) // Without them, no sandbox can be connected, which then says so.
+	entries, _ := os.ReadDir(interfaceSettings) // If this fails, connecting a sandbox fails too, and reports it.
 	for _, e := range entries {
 		if name := e.Name(); name != "all" && name != "default" && !strings.HasPrefix(name, linkPrefix) {
 			names = append(names, name)

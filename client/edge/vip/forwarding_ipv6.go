@@ -17,7 +17,10 @@ import (
 // OwnsIPv6Forwarding returns the value for Redirect.NoRouter6, given whether any task has a network of its own.
 func OwnsIPv6Forwarding(tasks bool) bool {
 	now := netns.IPv6Setting("all", "forwarding")
-	return now == forwardingForCube || (now == "0" && tasks && netns.MachineHasIPv6())
+	if now == forwardingForCube {
+		return true
+	}
+	return now == "0" && tasks && netns.MachineHasIPv6()
 }
 
 // EnsureIPv6Forwarding turns forwarding on. Rules with Redirect.NoRouter6 must be installed first.

@@ -45,7 +45,7 @@ func openIPTables(ctx context.Context, program, chain string) error {
 		return nil
 	}
 	position := 1
-	// What the operator forbids containers, as in DOCKER-USER, comes first. Only a rule against everything doesn't.
+	// The operator's rules for containers, as in DOCKER-USER, stay ahead of ours. Only a catch-all rule comes after.
 	last := regexp.MustCompile(`^-A FORWARD -j (DROP|REJECT|LOG|ufw6?-after-logging-forward)`)
 	for chain == "FORWARD" && position < len(rules) && !last.MatchString(rules[position]) {
 		position++
@@ -106,7 +106,10 @@ func openNFTables(forwarded bool) error {
 	chains, err := conn.ListChains()
 	label := comment(admittedComment)
 	for _, c := range chains {
-		if !isHostFilter(c) || (*c.Hooknum == *nftables.ChainHookForward && !forwarded) {
+		if !isHostFilter(c) {
+			continue
+		}
+		if *c.Hooknum == *nftables.ChainHookForward && !forwarded {
 			continue
 		}
 		rules, failure := conn.GetRules(c.Table, c)
@@ -156,10 +159,20 @@ func refusesEverything(r *nftables.Rule) bool {
 
 // isHostFilter reports whether a chain filters input or forwarding, and tolerates rules that its owner didn't write.
 func isHostFilter(c *nftables.Chain) bool {
+	if c.Type != nftables.ChainTypeFilter || c.Hooknum == nil {
+		return false
+	}
+	if *c.Hooknum != *nftables.ChainHookInput && *c.Hooknum != *nftables.ChainHookForward {
+		return false
+	}
 	families := []nftables.TableFamily{nftables.TableFamilyINet, nftables.TableFamilyIPv4, nftables.TableFamilyIPv6}
+	if !slices.Contains(families, c.Table.Family) {
+		return false
+	}
 	ofIPTables := (c.Name == "INPUT" || c.Name == "FORWARD") && c.Table.Family != nftables.TableFamilyINet
-	return c.Type == nftables.ChainTypeFilter && c.Hooknum != nil &&
-		(*c.Hooknum == *nftables.ChainHookInput || *c.Hooknum == *nftables.ChainHookForward) &&
-		slices.Contains(families, c.Table.Family) && !ofIPTables && c.Table.Name != "firewalld" &&
-		c.Table.Name != "docker-bridges" && !strings.HasPrefix(c.Table.Name, tablePrefix)
+	if ofIPTables {
+		return false
+	}
+	return c.Table.Name != "firewalld" && c.Table.Name != "docker-bridges" &&
+		!strings.HasPrefix(c.Table.Name, tablePrefix)
 }

@@ -34,7 +34,10 @@ func IPv6Prefix(p netip.Prefix) netip.Prefix { return netip.PrefixFrom(IPv6(p.Ad
 func (b *Block) HasIPv6() bool {
 	// No sandbox has the last address, and so no route of its own.
 	routes, unreachable := netlink.RouteGet(IPv6(api.AddressAt(b.Prefix(), api.PrefixSize(b.Prefix())-1)).AsSlice())
-	if unreachable != nil || len(routes) == 0 || routes[0].Priority == netns.BridgeRouteMetric {
+	if unreachable != nil || len(routes) == 0 {
+		return false
+	}
+	if routes[0].Priority == netns.BridgeRouteMetric { // The route is from package netns.
 		return false
 	}
 	link, err := netlink.LinkByIndex(routes[0].LinkIndex)

@@ -92,11 +92,18 @@ func CheckUnused(within netip.Prefix) error {
 		var destination, gateway, mask uint32
 		_, err := fmt.Sscanf(line, "%s %x %x %s %s %s %s %x", &device, &destination, &gateway, &skipped, &skipped,
 			&skipped, &skipped, &mask)
-		if err != nil || device == "lo" || device == "*" || strings.HasPrefix(device, interfacePrefix) {
+		if err != nil {
+			continue
+		}
+		if device == "lo" || device == "*" || strings.HasPrefix(device, interfacePrefix) {
 			continue
 		}
 		to := netip.PrefixFrom(netip.AddrFrom4([4]byte(native(destination))), bits.OnesCount32(mask))
-		if to.Overlaps(within) && (to.Bits() >= within.Bits() || (gateway == 0 && to.Bits() >= 8)) {
+		if !to.Overlaps(within) {
+			continue
+		}
+		directlyConnected := gateway == 0 && to.Bits() >= 8
+		if to.Bits() >= within.Bits() || directlyConnected {
 			return fmt.Errorf("the cluster's range %s overlaps the route to %s on %s. Choose another in the network block, with 'cube settings apply'", within, to, device)
 		}
 	}

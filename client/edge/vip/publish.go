@@ -23,11 +23,12 @@ func portMaps(members []driver.Member) (private, public *set) {
 		for _, p := range m.Ports {
 			target := concat(m.Address.AsSlice(), portBytes(p.To))
 			for _, host := range m.HostsOf(p) {
-				switch {
-				case !m.Sandbox || !host.Is4():
-				case p.Public || host.IsUnspecified():
+				if !m.Sandbox || !host.Is4() {
+					continue
+				}
+				if p.Public || host.IsUnspecified() {
 					public.put(concat(protocolOf(p), portBytes(p.Number)), target)
-				default:
+				} else {
 					private.put(concat(host.AsSlice(), protocolOf(p), portBytes(p.Number)), target)
 				}
 			}

@@ -40,7 +40,8 @@ func Claim(c Config) (*Block, error) {
 	defer r.close()
 	err = r.free(func(first netip.Addr, owner string) bool {
 		_, err := os.Stat(owner)
-		return errors.Is(err, fs.ErrNotExist) || (owner == r.caller && !c.Network.Containers().Contains(first))
+		outOfRange := owner == r.caller && !c.Network.Containers().Contains(first)
+		return errors.Is(err, fs.ErrNotExist) || outOfRange
 	})
 	if err != nil {
 		return nil, err
@@ -148,7 +149,10 @@ func (r *registry) reserve(network api.Network) (*Block, error) {
 	var chosen *Block
 	for i := range uint32(maxBlocks) {
 		first := api.AddressAt(network.Containers(), i<<(32-bridgeBits))
-		if !taken[i] && network.Containers().Contains(first) && (chosen == nil || first == previous) {
+		if taken[i] || !network.Containers().Contains(first) {
+			continue
+		}
+		if chosen == nil || first == previous {
 			chosen = &Block{first: first, network: network}
 		}
 	}

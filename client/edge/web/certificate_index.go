@@ -60,7 +60,10 @@ func (index *certificateIndex) find(host string) *certificate {
 // covers reports whether a connection that was opened for serverName may carry requests for host.
 func (index *certificateIndex) covers(serverName, host string) bool {
 	c := index.find(host)
-	return c != nil && (serverName == host || c == index.find(canonicalHost(serverName)))
+	if c == nil {
+		return false
+	}
+	return serverName == host || c == index.find(canonicalHost(serverName))
 }
 
 func (p *Proxy) certificateFor(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {

@@ -79,8 +79,11 @@ func compressible(res *http.Response) bool {
 	case http.StatusNoContent, http.StatusPartialContent, http.StatusNotModified:
 		return false
 	}
-	if (res.ContentLength >= 0 && res.ContentLength < minCompressed) || res.Header["Content-Encoding"] != nil ||
-		httpguts.HeaderValuesContainsToken(res.Header["Cache-Control"], "no-transform") {
+	tooSmall := res.ContentLength >= 0 && res.ContentLength < minCompressed
+	if tooSmall || res.Header["Content-Encoding"] != nil {
+		return false
+	}
+	if httpguts.HeaderValuesContainsToken(res.Header["Cache-Control"], "no-transform") {
 		return false
 	}
 	media, _, _ := strings.Cut(strings.ToLower(res.Header.Get("Content-Type")), ";")

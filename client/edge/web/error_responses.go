@@ -48,10 +48,10 @@ func (x *exchange) respond(status int) {
 func (x *exchange) respondText(status int, text string) { x.respondWith(status, mediaText, text) }
 
 func (x *exchange) respondWith(status int, media, text string) {
-	if x.in.ProtoMajor == 2 && x.in.Context().Err() != nil && !x.origin.trusted {
-		x.proxy.clients.countReset(clientOf(x.in))
-	}
 	if x.in.ProtoMajor == 2 {
+		if x.in.Context().Err() != nil && !x.origin.trusted {
+			x.proxy.clients.countReset(clientOf(x.in))
+		}
 		_ = http.NewResponseController(x.w).SetWriteDeadline(time.Now().Add(headerTimeout))
 	}
 	x.countResponse(status)

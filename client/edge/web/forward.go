@@ -49,10 +49,7 @@ func (x *exchange) rewriteRequest(r *httputil.ProxyRequest) {
 	out.URL.RawQuery = x.in.URL.RawQuery // Routes ignore the query, so there is no reason to normalize it.
 	out.Trailer = nil                    // Trailers would bypass header validation.
 	delete(out.Header, "Expect")         // The server sends 100 Continue when we read the body.
-	// Refuse two kinds of upgrade. An upgrade to HTTP/2 would let the client send requests to the instance that we
-	// never see. An upgrade with a streamed body would make two goroutines read from the client's connection.
-	upgrade := out.Header["Upgrade"]
-	if upgrade != nil && (strings.Contains(strings.ToLower(upgrade[0]), "h2") || x.body.streamed()) {
+	if upgrade := out.Header["Upgrade"]; upgrade != nil && x.refusesUpgrade(upgrade[0]) {
 		delete(out.Header, "Upgrade")
 		delete(out.Header, "Connection")
 	}
@@ -71,6 +68,13 @@ func (x *exchange) rewriteRequest(r *httputil.ProxyRequest) {
 	if host := out.Header["Host"]; host != nil {
 		out.Host = host[0]
 	}
+}
+
+// refusesUpgrade is true for two kinds of upgrade. An upgrade to HTTP/2 would let the client send requests to the
+// instance that we never see. An upgrade with a streamed body would make two goroutines read from the client's
+// connection.
+func (x *exchange) refusesUpgrade(protocol string) bool {
+	return strings.Contains(strings.ToLower(protocol), "h2") || x.body.streamed()
 }
 
 func (x *exchange) rewriteResponse(res *http.Response) error {

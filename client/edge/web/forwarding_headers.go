@@ -8,8 +8,7 @@ import (
 // setForwardingHeaders sets the forwarding headers, replacing any values supplied by the client.
 func (x *exchange) setForwardingHeaders(h http.Header) {
 	for name := range h {
-		// CGI exposes Proxy as $HTTP_PROXY.
-		if name == "Proxy" || x.isDisguised(name) || (!x.origin.trusted && isProxyHeader(name)) {
+		if x.mayBeForged(name) {
 			delete(h, name)
 		}
 	}
@@ -36,6 +35,15 @@ func (x *exchange) setForwardingHeaders(h http.Header) {
 	}
 }
 
+// mayBeForged reports whether a header from the client could mislead the instance.
+func (x *exchange) mayBeForged(name string) bool {
+	// CGI exposes Proxy as $HTTP_PROXY.
+	if name == "Proxy" || x.isDisguised(name) {
+		return true
+	}
+	return !x.origin.trusted && isProxyHeader(name)
+}
+
 // isDisguised reports whether an instance could mistake a header for one that a proxy controls. CGI and PHP treat
 // X_Forwarded_For and X.Forwarded.For as X-Forwarded-For. Even trusted proxies often forward such names unchecked.
 func (x *exchange) isDisguised(name string) bool {
@@ -48,8 +56,11 @@ func (x *exchange) isDisguised(name string) bool {
 			return true
 		}
 	}
-	return isProxyHeader(name) || name == "Content-Length" || name == "Transfer-Encoding" ||
-		(x.origin.trusted && x.in.Header[name] != nil)
+	framesBody := name == "Content-Length" || name == "Transfer-Encoding"
+	if isProxyHeader(name) || framesBody {
+		return true
+	}
+	return x.origin.trusted && x.in.Header[name] != nil
 }
 
 func withHyphens(name string) string {

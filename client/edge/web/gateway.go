@@ -93,10 +93,14 @@ func (x *exchange) gatewayRequest(ctx context.Context) (*http.Request, error) {
 	}
 	// The gateway's rules may depend on the host, path and method, so not even a trusted proxy gets to describe those.
 	for name, values := range x.in.Header {
-		if !isProxyHeader(name) && !describesTransfer(name) && name != "Forwarded" &&
-			!strings.HasPrefix(name, "X-Original-") && !x.route.namesVisitor(name) {
-			r.Header[name] = values
+		describesRequest := isProxyHeader(name) || name == "Forwarded" || strings.HasPrefix(name, "X-Original-")
+		if describesRequest {
+			continue
 		}
+		if describesTransfer(name) || x.route.namesVisitor(name) {
+			continue
+		}
+		r.Header[name] = values
 	}
 	x.setForwardingHeaders(r.Header)
 	r.Host = canonicalHost(x.in.Host)
@@ -129,7 +133,8 @@ func identityHeaders(routes []model.IngressRoute) map[string]map[string]bool {
 	byJob := map[string]map[string]bool{}
 	for i := range routes {
 		r := &routes[i]
-		if byJob[r.Job] == nil && (r.Auth != "" || len(r.AuthHeaders) > 0) {
+		usesGateway := r.Auth != "" || len(r.AuthHeaders) > 0
+		if byJob[r.Job] == nil && usesGateway {
 			byJob[r.Job] = map[string]bool{}
 		}
 		for _, name := range r.AuthHeaders {

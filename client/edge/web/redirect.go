@@ -32,7 +32,7 @@ func (x *exchange) followRoute(host string, certificates *certificateIndex) {
 	switch {
 	case !ok:
 		x.respondAmbiguous()
-	case !x.origin.https && port != 0 && x.route.TLS != api.RouteTLSOff && certificates.find(host) != nil:
+	case x.needsHTTPS(host, certificates):
 		// If we are behind a load balancer, clients connect to the load balancer's port rather than ours.
 		if port != 443 && !x.origin.trusted {
 			host += ":" + strconv.Itoa(port)
@@ -41,6 +41,14 @@ func (x *exchange) followRoute(host string, certificates *certificateIndex) {
 	default:
 		x.serveRoute()
 	}
+}
+
+// needsHTTPS reports whether the request came over HTTP for a route and host that the edge serves over HTTPS.
+func (x *exchange) needsHTTPS(host string, certificates *certificateIndex) bool {
+	if x.origin.https || x.proxy.config.HTTPSPort == 0 {
+		return false
+	}
+	return x.route.TLS != api.RouteTLSOff && certificates.find(host) != nil
 }
 
 // serveRoute comes after the redirect to HTTPS, so that a browser doesn't send a password in the clear.

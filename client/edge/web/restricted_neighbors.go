@@ -39,15 +39,20 @@ func (x *exchange) avoids(neighbors []*route) bool {
 	path, fromScript := own+rest, pathsAfterScript(own, rest)
 	exact := strings.HasPrefix(sentPath(x.in.URL), x.route.Path)
 	for _, n := range neighbors {
+		if n == x.route {
+			continue
+		}
 		prefix := fold(n.Path)
 		mayEnter := func(path string) bool { return !diverges(path, prefix) }
 		switch {
-		case n == x.route:
 		case x.route.stripsInto(n) && mayEnter(rest):
 			return false
 		case n.Host == x.route.Host && mayEnter(own):
 			// The route is an exception within its neighbor, which gets whatever a server doesn't recognize.
-			if !exact || (!x.route.asStrictAs(n) && slices.ContainsFunc(fromScript, mayEnter)) {
+			if !exact {
+				return false
+			}
+			if !x.route.asStrictAs(n) && slices.ContainsFunc(fromScript, mayEnter) {
 				return false
 			}
 		case mayEnter(path), slices.ContainsFunc(fromScript, mayEnter):
@@ -60,14 +65,26 @@ func (x *exchange) avoids(neighbors []*route) bool {
 // stripsInto reports whether r's requests arrive, without their prefix, where those of a neighbor arrive with theirs.
 // If the neighbor has none, the user has opened all of it on purpose.
 func (r *route) stripsInto(n *route) bool {
-	return r.Strip && !n.Strip && n.Path != "" && n.Service == r.Service && n.Port == r.Port
+	if !r.Strip || n.Strip {
+		return false
+	}
+	sameTarget := n.Service == r.Service && n.Port == r.Port
+	return n.Path != "" && sameTarget
 }
 
 // asStrictAs reports whether a neighbor would admit all of r's visitors.
 func (r *route) asStrictAs(n *route) bool {
-	return r.Restricted() && (n.Password == "" || n.Password == r.Password) &&
-		(n.Auth == "" || (n.Auth == r.Auth && n.AuthService == r.AuthService)) &&
-		(len(n.From) == 0 || slices.Equal(n.From, r.From))
+	if !r.Restricted() {
+		return false
+	}
+	if n.Password != "" && n.Password != r.Password {
+		return false
+	}
+	sameGateway := n.Auth == r.Auth && n.AuthService == r.AuthService
+	if n.Auth != "" && !sameGateway {
+		return false
+	}
+	return len(n.From) == 0 || slices.Equal(n.From, r.From)
 }
 
 // fold removes the differences that some servers ignore: case, accents, variant forms and invisible characters.

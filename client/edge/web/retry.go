@@ -81,17 +81,18 @@ func (x *exchange) sendToService(out *http.Request) (*http.Response, error) {
 		last = fmt.Errorf("instance at %s: %w", backend.Addr, err)
 		pick.Tried = append(pick.Tried, backend)
 		x.unreachable = errors.Is(err, errNotSent)
-		switch {
-		case errors.Is(err, errNotSent):
+		if errors.Is(err, errNotSent) {
 			if time.Now().After(pick.Deadline) {
 				return nil, fmt.Errorf("%w: %w", errUnavailable, last)
 			}
-		case errors.Is(err, errNoResponse) && x.replayable() && replays < maxReplays && pool.admitReplay(ctx):
-			replays++
-			pick.Deadline = time.Now().Add(instanceWait)
-		default:
+			continue
+		}
+		mayReplay := errors.Is(err, errNoResponse) && x.replayable() && replays < maxReplays
+		if !mayReplay || !pool.admitReplay(ctx) {
 			return nil, last
 		}
+		replays++
+		pick.Deadline = time.Now().Add(instanceWait)
 	}
 	return nil, ctx.Err()
 }

@@ -120,7 +120,8 @@ func cutSegments(path, prefix string) (rest string, ok bool) {
 			continue
 		}
 		path, ok = strings.CutPrefix(strings.TrimLeft(path, "/"), segment)
-		if !ok || (path != "" && path[0] != '/') {
+		endsMidSegment := path != "" && path[0] != '/'
+		if !ok || endsMidSegment {
 			return "", false
 		}
 	}

@@ -21,18 +21,19 @@ func signsIn(r *http.Request) bool {
 func (x *exchange) connFor(out *http.Request, p *pool) (*instanceConn, error) {
 	name := x.serverName(out)
 	own := &x.client.signedIn
-	if c := own.Load(); c != nil && c.pool == p && c.serverName == name && own.CompareAndSwap(c, nil) {
-		if c.quiet() {
-			return c, nil
+	kept := own.Load()
+	sameInstance := kept != nil && kept.pool == p && kept.serverName == name
+	if sameInstance && own.CompareAndSwap(kept, nil) {
+		if kept.quiet() {
+			return kept, nil
 		}
-		c.close()
+		kept.close()
 	}
 	c, err := p.get(out.Context(), name, x.route.timeout())
 	if err == nil && signsIn(out) {
 		c.signedIn = true
 		// A proxy sends the requests of many visitors over one connection.
-		if !x.origin.trusted && x.in.Header["Via"] == nil && x.in.Header["X-Forwarded-For"] == nil &&
-			x.in.Header["Forwarded"] == nil {
+		if !x.cameThroughProxy() {
 			c.owner = x.client
 			c.owner.paidForSignIn.Do(func() {
 				c.owner.account.AddSockets(1)
@@ -41,6 +42,14 @@ func (x *exchange) connFor(out *http.Request, p *pool) (*instanceConn, error) {
 		}
 	}
 	return c, err
+}
+
+func (x *exchange) cameThroughProxy() bool {
+	if x.origin.trusted {
+		return true
+	}
+	h := x.in.Header
+	return h["Via"] != nil || h["X-Forwarded-For"] != nil || h["Forwarded"] != nil
 }
 
 // release makes an idle connection available to those who may use it.

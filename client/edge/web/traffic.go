@@ -25,7 +25,8 @@ func (x *exchange) countResponse(status int) {
 	key := rpc.SeriesKey{Service: x.route.Service, Route: x.route.Pattern()}
 	took := time.Since(x.started)
 	x.recordOutcome(key.Route, status, x.started.Add(took))
-	failed := status >= http.StatusInternalServerError && x.in.Context().Err() == nil // Leaving is no error.
+	// A request doesn't count as failed if the client has left.
+	failed := status >= http.StatusInternalServerError && x.in.Context().Err() == nil
 	// Scanners try thousands of paths that don't exist.
 	if x.route.paths != nil && status != http.StatusNotFound {
 		path := rpc.PathKey{Method: x.in.Method, Host: x.route.Host, Path: x.in.URL.Path}

@@ -31,7 +31,8 @@ func (c *smallFrameConn) Read(p []byte) (n int, err error) {
 	return n, nil
 }
 
-// readFirstFrame only returns the header of a frame that has no settings. The transport then says what is wrong.
+// readFirstFrame reads the instance's SETTINGS frame, and sets the frame size in it to maxFrameBytes. For any other
+// frame, or a malformed one, it only returns the header. The transport then reports the error.
 func readFirstFrame(r io.Reader) ([]byte, error) {
 	const settingBytes, settingMaxFrameSize = 6, 0x5
 	header := make([]byte, frameHeaderBytes)
@@ -39,7 +40,8 @@ func readFirstFrame(r io.Reader) ([]byte, error) {
 		return nil, err
 	}
 	length := binary.BigEndian.Uint32(header) >> 8
-	if header[3] != frameSettings || length%settingBytes != 0 || length > maxFrameBytes {
+	malformed := length%settingBytes != 0 || length > maxFrameBytes
+	if header[3] != frameSettings || malformed {
 		return header, nil
 	}
 	settings := make([]byte, length)

@@ -163,8 +163,12 @@ func (b *http1Body) Read(p []byte) (int, error) {
 		return 0, io.EOF
 	}
 	n, err := b.source.Read(p)
+	if err != io.EOF {
+		return n, err
+	}
 	// Don't reuse a connection with unread bytes, which would become the response to another client's request.
-	if err == io.EOF && b.keepAlive && c.wroteAll.Load() && c.reader.Buffered() == 0 && b.stop() {
+	reusable := b.keepAlive && c.wroteAll.Load() && c.reader.Buffered() == 0
+	if reusable && b.stop() {
 		b.conn = nil
 		c.release()
 	}
