@@ -132,14 +132,15 @@ func hasSubnet(n network.Inspect, subnet netip.Prefix) bool {
 // ensureNetwork runs before every start, because "docker network prune" removes a network while it is empty.
 func (d *Driver) ensureNetwork(ctx context.Context, b *driver.Bridge) (network.Inspect, error) {
 	found, err := d.engine().NetworkInspect(ctx, b.Name, network.InspectOptions{})
-	switch {
-	case err != nil:
-	case hasSubnet(found, b.Subnet):
-		return found, nil
-	case found.Labels[labelCluster] == "":
-		err = fmt.Errorf("network %s does not belong to Cube; remove it (docker network rm %[1]s)", b.Name)
-	default: // The range has changed.
-		err = d.engine().NetworkRemove(ctx, found.ID)
+	if err == nil {
+		switch {
+		case hasSubnet(found, b.Subnet):
+			return found, nil
+		case found.Labels[labelCluster] == "":
+			err = fmt.Errorf("network %s does not belong to Cube; remove it (docker network rm %[1]s)", b.Name)
+		default: // The range has changed.
+			err = d.engine().NetworkRemove(ctx, found.ID)
+		}
 	}
 	if err == nil || isNotFound(err) {
 		err = d.createNetwork(ctx, b)
@@ -232,9 +233,11 @@ func (d *Driver) syncMembers(ctx context.Context) (running []container.Summary, 
 	err = d.names.server.Sync(ctx, true, func() (members []driver.Member, err error) {
 		all, err := d.list(ctx)
 		for _, c := range all {
+			if c.State != container.StateRunning && c.State != container.StatePaused {
+				continue
+			}
 			var m driver.Member
-			alive := c.State == container.StateRunning || c.State == container.StatePaused
-			if alive && json.Unmarshal([]byte(c.Labels[labelMember]), &m) == nil && m.Address.Is4() {
+			if json.Unmarshal([]byte(c.Labels[labelMember]), &m) == nil && m.Address.Is4() {
 				members = append(members, m)
 				running = append(running, c)
 			}
@@ -304,7 +307,10 @@ func (d *Driver) isLocal(ctx context.Context) (bool, error) {
 
 func isRemote(host string) bool {
 	u, err := url.Parse(host)
-	return err == nil && u.Scheme != "unix" && u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback()
+	if err != nil || u.Scheme == "unix" {
+		return false
+	}
+	return u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback()
 }
 
 // hasInterface reports whether the named interface exists and has an address in one of the subnets.

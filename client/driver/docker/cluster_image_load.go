@@ -195,8 +195,11 @@ func (d *Driver) importArchive(ctx context.Context, archive io.Reader,
 
 // unpacking describes the engine's work on a layer, or returns "". A deployment waits for as long as the text changes.
 func unpacking(name string, m *jsonmessage.JSONMessage) string {
-	switch p := m.Progress; {
-	case p == nil:
+	p := m.Progress
+	if p == nil {
+		return ""
+	}
+	switch {
 	case p.Total == 0 && p.Units == "s": // The containerd image store only counts seconds.
 		return fmt.Sprintf("unpacking %s: layer %s for %d s", name, m.ID, min(p.Current, int64(unpackTimeout.Seconds())))
 	case p.Current >= mib:

@@ -106,8 +106,9 @@ func (d *Driver) portHolder(ctx context.Context, p api.Port, port int) (*model.C
 	}
 	collides := func(other container.Port) bool {
 		address, _ := netip.ParseAddr(other.IP)
-		meets := p.Address == "" || address.IsUnspecified() || other.IP == p.Address
-		return meets && int(other.PublicPort) == port && (other.Type == api.PortUDP) == p.UDP()
+		sharesAddress := p.Address == "" || address.IsUnspecified() || other.IP == p.Address
+		samePort := int(other.PublicPort) == port && (other.Type == api.PortUDP) == p.UDP()
+		return sharesAddress && samePort
 	}
 	for _, c := range running {
 		if slices.ContainsFunc(c.Ports, collides) {

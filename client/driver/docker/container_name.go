@@ -20,7 +20,8 @@ func (d *Driver) takeName(ctx context.Context, id, job, name string) {
 		// The job's previous container may still be there, for its logs to be saved.
 		h, valid := d.handle(holder.ID, holder.Labels)
 		ended := holder.State == container.StateExited || holder.State == container.StateRemoving
-		if !valid || d.ownJob(holder.Labels) != job || !ended {
+		ofSameJob := valid && d.ownJob(holder.Labels) == job
+		if !ofSameJob || !ended {
 			return
 		}
 		err = d.rename(ctx, holder.ID, d.nameOf(job, holder.Labels[labelTask], h.Key))
@@ -50,7 +51,9 @@ func (d *Driver) rename(ctx context.Context, id, name string) error {
 // takeFreedNames renames the running containers whose names were in use when they started.
 func (d *Driver) takeFreedNames(ctx context.Context, containers []container.Summary) {
 	for _, c := range containers {
-		if name := c.Labels[labelName]; name != "" && name != containerName(c) && c.State == container.StateRunning {
+		name := c.Labels[labelName]
+		awaitsName := name != "" && name != containerName(c)
+		if awaitsName && c.State == container.StateRunning {
 			d.takeName(ctx, c.ID, c.Labels[labelJob], name)
 		}
 	}

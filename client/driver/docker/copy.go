@@ -38,7 +38,8 @@ func (d *Driver) Copy(ctx context.Context, h driver.Handle, r api.CopyRequest, i
 	if !r.In {
 		return files.write(out, r.Path)
 	}
-	hasInit := (full.HostConfig.Init != nil && *full.HostConfig.Init) || isInit(full.Path)
+	engineInit := full.HostConfig.Init != nil && *full.HostConfig.Init
+	hasInit := engineInit || isInit(full.Path)
 	files.uid, files.gid, err = programUser(path.Dir(root.Name()), hasInit)
 	if err != nil {
 		return fmt.Errorf("failed to find the container's user: %w", err)
@@ -233,13 +234,15 @@ func openOrdinary(fd int) (f *os.File, link string, err error) {
 	if err := unix.Fstat(fd, &stat); err != nil {
 		return nil, "", err
 	}
-	switch kind := stat.Mode & unix.S_IFMT; {
-	case fs.Type == unix.PROC_SUPER_MAGIC || fs.Type == unix.SYSFS_MAGIC:
-	case kind == unix.S_IFLNK:
+	if fs.Type == unix.PROC_SUPER_MAGIC || fs.Type == unix.SYSFS_MAGIC {
+		return nil, "", nil
+	}
+	switch stat.Mode & unix.S_IFMT {
+	case unix.S_IFLNK:
 		target := make([]byte, unix.PathMax)
 		n, err := unix.Readlinkat(fd, "", target)
 		return nil, string(target[:max(n, 0)]), err
-	case kind == unix.S_IFREG || kind == unix.S_IFDIR:
+	case unix.S_IFREG, unix.S_IFDIR:
 		f, err = os.Open(descriptorPath(fd))
 	}
 	return f, "", err

@@ -29,14 +29,16 @@ func (d *Driver) DialPort(ctx context.Context, h driver.Handle, port uint16) (co
 	return conn, err
 }
 
-// dialPublished is for an agent that can't enter the container's network, for the given reason.
+// dialPublished connects to the host port that publishes a container's port. It is for an agent that can't enter the
+// container's network. why is the reason for that.
 func (d *Driver) dialPublished(ctx context.Context, h driver.Handle, port uint16, why error) (net.Conn, error) {
 	full, err := d.inspect(ctx, h.Data)
 	if err != nil {
 		return nil, d.execError(ctx, h, err)
 	}
 	for inside, bindings := range full.HostConfig.PortBindings {
-		if inside.Int() == int(port) && inside.Proto() == "tcp" && len(bindings) > 0 {
+		samePort := inside.Int() == int(port) && inside.Proto() == "tcp"
+		if samePort && len(bindings) > 0 {
 			address := net.JoinHostPort(cmp.Or(bindings[0].HostIP, "127.0.0.1"), bindings[0].HostPort)
 			return new(net.Dialer).DialContext(ctx, "tcp", address)
 		}

@@ -174,7 +174,9 @@ func (d *Driver) Fingerprint(ctx context.Context) api.DriverInfo {
 	}}
 	found.Attributes[api.AttributeRuntimes] = strings.Join(slices.Sorted(maps.Keys(info.Runtimes)), ",")
 	if d.names.server != nil {
-		if local, err := d.isLocal(ctx); (err == nil && !local) || d.isolationProblem() != "" {
+		local, err := d.isLocal(ctx)
+		remote := err == nil && !local
+		if remote || d.isolationProblem() != "" {
 			found.Attributes[api.AttributeUnprotected] = "true"
 		}
 	}

@@ -79,7 +79,10 @@ const maxPullError = 300
 // that the driver didn't pull, since an image that was built or loaded on the node was never in a registry.
 func (d *Driver) checkPullable(ctx context.Context, name string, logIn bool) error {
 	local, err := d.inspectImage(ctx, name)
-	if _, pulled := d.pulled.all()[local.ID]; err != nil || !pulled || len(local.RepoDigests) == 0 {
+	if err != nil {
+		return nil
+	}
+	if _, pulled := d.pulled.all()[local.ID]; !pulled || len(local.RepoDigests) == 0 {
 		return nil
 	}
 	_, err = d.registryDigest(ctx, name, logIn)

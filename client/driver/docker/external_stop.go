@@ -46,12 +46,14 @@ func (d *Driver) explainExit(ctx context.Context, c container.InspectResponse) (
 	err := d.eventsBetween(ctx, since, time.Now(), filters.NewArgs(filters.Arg("container", c.ID)),
 		func(m events.Message) {
 			known = true
-			stopped = stopped || (m.Action == events.ActionKill &&
-				isStopSignal(m.Actor.Attributes["signal"], c.Config.StopSignal))
+			if m.Action == events.ActionKill && isStopSignal(m.Actor.Attributes["signal"], c.Config.StopSignal) {
+				stopped = true
+			}
 		})
 	if err != nil || known {
 		x.Interrupted = stopped && x.Code == 0
-		if (stopped || err != nil) && d.isShuttingDown(ctx) {
+		maybeStopped := stopped || err != nil
+		if maybeStopped && d.isShuttingDown(ctx) {
 			x.Interrupted = x.Code == 0
 			x.KilledBy = reason.EngineStopped
 		}
@@ -64,7 +66,8 @@ func (d *Driver) explainExit(ctx context.Context, c container.InspectResponse) (
 	case rebooted && x.Code == exitUnknown:
 		x.OOM = false
 		x.KilledBy = reason.Rebooted
-	case err != nil || all >= eventHistorySize: // the container's events may simply have been evicted
+	case err != nil || all >= eventHistorySize:
+		return x, err // The container's events may simply have been evicted.
 	case rebooted:
 		x.Interrupted = x.Code == 0
 		x.KilledBy = reason.NodeShutdown

@@ -43,8 +43,9 @@ func (d *Driver) setFileOwners(ctx context.Context, c *driver.Config, id string)
 			err = os.Chown(f.Path, uid, gid)
 		}
 		if errors.Is(err, fs.ErrPermission) {
-			if f.Owner == "" && (uid == 0 || uid == os.Geteuid()) {
-				continue // the container's user can read the agent's file
+			readsAgentFiles := uid == 0 || uid == os.Geteuid()
+			if f.Owner == "" && readsAgentFiles {
+				continue
 			}
 			err = errors.New("the agent must run as root to do that")
 		}

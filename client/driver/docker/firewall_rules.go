@@ -38,12 +38,15 @@ func (f *firewallRules) record(networkID string, present bool) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	had, _ := os.ReadFile(f.path) // missing until the rules have been seen
-	if present || (f.network != "" && f.network != networkID) {
+	networkReplaced := f.network != "" && f.network != networkID
+	if present || networkReplaced {
 		f.missed = false
 	}
 	f.network = networkID
-	f.lost = f.missed || (!present && string(had) == networkID)
-	if present && string(had) != networkID {
+	hadRules := string(had) == networkID
+	vanished := hadRules && !present
+	f.lost = f.missed || vanished
+	if present && !hadRules {
 		return os.WriteFile(f.path, []byte(networkID), 0o600)
 	}
 	return nil
@@ -115,7 +118,8 @@ func droppingChain(ctx context.Context) string {
 	for _, c := range chains {
 		forward := c.Hooknum != nil && *c.Hooknum == *nftables.ChainHookForward
 		ipv4 := c.Table.Family == nftables.TableFamilyIPv4 || c.Table.Family == nftables.TableFamilyINet
-		if forward && ipv4 && c.Policy != nil && *c.Policy == nftables.ChainPolicyDrop {
+		drops := c.Policy != nil && *c.Policy == nftables.ChainPolicyDrop
+		if forward && ipv4 && drops {
 			return "chain " + c.Name + " in table " + c.Table.Name
 		}
 	}

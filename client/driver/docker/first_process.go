@@ -32,11 +32,14 @@ func (d *Driver) findProcess(ctx context.Context, id string) (*firstProcess, err
 		return nil, err
 	}
 	full, err := d.inspect(ctx, id)
-	if isNotFound(err) || (err == nil && !full.State.Running) {
+	if isNotFound(err) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("failed to inspect container %.12s: %w", id, err)
+	}
+	if !full.State.Running {
+		return nil, nil
 	}
 	return d.noteProcess(full), nil
 }
@@ -50,7 +53,8 @@ func (d *Driver) noteProcess(c container.InspectResponse) *firstProcess {
 	}
 	p.dir = dir
 	g, ok := cgroup.Of(dir+"/cgroup", cgroup.Root)
-	if ok && strings.Contains(g.Memory, c.ID) && strings.Contains(g.CPU, c.ID) {
+	ownGroup := strings.Contains(g.Memory, c.ID) && strings.Contains(g.CPU, c.ID)
+	if ok && ownGroup {
 		p.group = g
 	}
 	d.procs.Add(c.ID, p)

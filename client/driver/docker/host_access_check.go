@@ -32,7 +32,8 @@ func checkHostConfig(h *container.HostConfig, c *driver.Config) error {
 	}
 	value := reflect.ValueOf(h).Elem()
 	for _, f := range reflect.VisibleFields(value.Type()) {
-		if !f.Anonymous && !value.FieldByIndex(f.Index).IsZero() && !slices.Contains(allowedHostFields[:], f.Name) {
+		isSet := !f.Anonymous && !value.FieldByIndex(f.Index).IsZero()
+		if isSet && !slices.Contains(allowedHostFields[:], f.Name) {
 			return fmt.Errorf("the container setting %s is not allowed", f.Name)
 		}
 	}

@@ -69,11 +69,14 @@ const defaultStopSignal = "SIGTERM"
 // stopSignal returns the stop signal defined by the container's image, or errEnded.
 func (d *Driver) stopSignal(ctx context.Context, id string) (string, error) {
 	i, err := d.inspect(ctx, id)
-	if isNotFound(err) || (err == nil && hasEnded(i.State)) {
+	if isNotFound(err) {
 		return "", errEnded
 	}
 	if err != nil {
 		return "", fmt.Errorf("failed to inspect container %.12s: %w", id, err)
+	}
+	if hasEnded(i.State) {
+		return "", errEnded
 	}
 	if i.Config == nil || i.Config.StopSignal == "" {
 		return defaultStopSignal, nil

@@ -283,10 +283,13 @@ func (d *Driver) createJobNetwork(ctx context.Context, name string, job driver.J
 // isInTheWay reports whether a network of an earlier version of the job has addresses that n asks for.
 func (d *Driver) isInTheWay(other network.Summary, job driver.JobNetworks, n api.JobNetwork) bool {
 	version, _ := strconv.ParseUint(other.Labels[labelVersion], 10, 64)
-	return other.Labels[labelNode] == d.owner.NodeID && other.Labels[labelJob] == job.Owner && version < job.Version &&
-		slices.ContainsFunc(parsePrefixes(n.Subnets...), func(p netip.Prefix) bool {
-			return slices.ContainsFunc(subnetsOf(other), p.Overlaps)
-		})
+	ofSameJob := other.Labels[labelNode] == d.owner.NodeID && other.Labels[labelJob] == job.Owner
+	if !ofSameJob || version >= job.Version {
+		return false
+	}
+	return slices.ContainsFunc(parsePrefixes(n.Subnets...), func(p netip.Prefix) bool {
+		return slices.ContainsFunc(subnetsOf(other), p.Overlaps)
+	})
 }
 
 // evictNetwork doesn't wait for the network's outdated containers, because their update may depend on this start.

@@ -155,8 +155,11 @@ func (c *logCursor) resume(source logSource, complete bool, fn func(transcript.R
 		c.advance(r)
 		return fn(r)
 	})
-	if err == nil && !found && !complete {
+	if err != nil {
+		return err
+	}
+	if !found && !complete {
 		return errPastCursor
 	}
-	return err
+	return nil
 }

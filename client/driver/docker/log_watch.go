@@ -76,7 +76,11 @@ func (w *logWatch) checkFiles() {
 		}
 	}
 	// The first copy is early, while DetectRotation can still tell that nothing is missing.
-	if info, err := os.Stat(w.path); err == nil && w.due.IsZero() && info.Size() > w.fileSize/8 {
+	info, err := os.Stat(w.path)
+	if err != nil {
+		return
+	}
+	if w.due.IsZero() && info.Size() > w.fileSize/8 {
 		w.due = info.ModTime()
 	}
 }

@@ -101,7 +101,8 @@ func (d *Driver) writeLogs(
 		if err != nil {
 			return fmt.Errorf("failed to read logs from container %.12s: %w", s.ID, err)
 		}
-		if i == len(containers)-1 && r.Follow && !removed {
+		isCurrentRun := i == len(containers)-1 && !removed
+		if r.Follow && isCurrentRun {
 			if err := resp.EndHistory(); err != nil {
 				return err
 			}
@@ -171,7 +172,8 @@ func (d *Driver) history(
 		if err != nil {
 			return nil, err
 		}
-		if window < allRecords && lines < need && records >= window {
+		mayHaveOlder := window < allRecords && records >= window
+		if lines < need && mayHaveOlder {
 			continue
 		}
 		for _, record := range tail.Records() {
@@ -272,7 +274,8 @@ func splitTerminalLog(data []byte, atEOF bool) (advance int, record []byte, _ er
 			end = stamp + next
 		}
 	}
-	if end == 0 && (atEOF || len(data) >= bufio.MaxScanTokenSize) {
+	cannotGrow := atEOF || len(data) >= bufio.MaxScanTokenSize
+	if end == 0 && cannotGrow {
 		end = len(data)
 	}
 	if end == 0 {

@@ -85,7 +85,10 @@ func checkMountPoints(sources map[string]string, links linkReader) error {
 		for _, outer := range points {
 			for at, link := range p.visited {
 				rest, inside := strings.CutPrefix(at, outer.resolved+"/")
-				if inside && (link || isHostLink(sources[outer.destination], rest)) {
+				if !inside {
+					continue
+				}
+				if link || isHostLink(sources[outer.destination], rest) {
 					return fmt.Errorf("cannot mount at %q, because %q is a link inside another mount: %w",
 						p.destination, at, errBadDestination)
 				}

@@ -25,7 +25,10 @@ const (
 // after the exit notification, and it stays set after a kill that the main process survived. On cgroup v1, Docker
 // isn't notified at all if the whole machine runs out.
 func (d *Driver) checkOOM(ctx context.Context, id string, s *container.State) {
-	if !hasEnded(s) || (!s.OOMKilled && s.ExitCode != 128+int(syscall.SIGKILL)) {
+	if !hasEnded(s) {
+		return
+	}
+	if !s.OOMKilled && s.ExitCode != 128+int(syscall.SIGKILL) {
 		return
 	}
 	oom := !s.OOMKilled && cgroup.NodeRanOut(id)
@@ -41,7 +44,8 @@ func (d *Driver) checkOOM(ctx context.Context, id string, s *container.State) {
 			died = true
 		}
 	})
-	if oom || (died && err == nil) { // Otherwise, the engine has forgotten the exit, and its flag is all we have.
+	remembersExit := died && err == nil // If the engine has forgotten the exit, its flag is all we have.
+	if oom || remembersExit {
 		s.OOMKilled = oom
 	}
 }
@@ -99,7 +103,10 @@ func (d *Driver) wasSpared(ctx context.Context, h driver.Handle) bool {
 // outlived reports whether the container was still running at the given time.
 func (d *Driver) outlived(ctx context.Context, h driver.Handle, at time.Time) bool {
 	full, err := d.inspect(ctx, h.Data)
-	return err == nil && (full.State.Running || parseTime(full.State.FinishedAt).After(at))
+	if err != nil {
+		return false
+	}
+	return full.State.Running || parseTime(full.State.FinishedAt).After(at)
 }
 
 // exitOf returns the container's exit status. When a process is killed by a signal, Docker reports exit code 128 plus
@@ -110,7 +117,8 @@ func exitOf(s *container.State) driver.Exit {
 	if n := s.ExitCode - 128; n > 0 && n < 65 {
 		x.Signal = n
 	}
-	if x.OOM && x.Signal == 0 && x.Code == 0 {
+	looksClean := x.Signal == 0 && x.Code == 0
+	if x.OOM && looksClean {
 		x.Signal = int(syscall.SIGKILL)
 	}
 	return x

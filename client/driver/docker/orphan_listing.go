@@ -28,8 +28,10 @@ func (d *Driver) Orphans(ctx context.Context) ([]driver.Orphan, error) {
 	}
 	var orphans []driver.Orphan
 	for _, s := range all {
+		node := s.Labels[labelNode]
 		otherCluster := d.owner.ClusterID != "" && s.Labels[labelCluster] != d.owner.ClusterID
-		if node := s.Labels[labelNode]; d.agent != "" && (node != d.owner.NodeID || otherCluster) {
+		otherOwner := node != d.owner.NodeID || otherCluster
+		if d.agent != "" && otherOwner {
 			orphans = append(orphans, driver.Orphan{Name: containerName(s), NodeID: node, Job: s.Labels[labelJob]})
 		}
 	}

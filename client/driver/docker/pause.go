@@ -86,8 +86,14 @@ func (d *Driver) setPaused(ctx context.Context, h driver.Handle, paused bool) er
 		return nil
 	}
 	now, err := d.inspect(ctx, h.Data)
-	if isNotFound(err) || (err == nil && (!now.State.Running || now.State.Paused == paused)) {
+	if isNotFound(err) {
 		return nil
+	}
+	if err == nil {
+		nothingToChange := !now.State.Running || now.State.Paused == paused
+		if nothingToChange {
+			return nil
+		}
 	}
 	return errors.New(d.errorText(refused))
 }

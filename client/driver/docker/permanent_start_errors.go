@@ -16,7 +16,8 @@ import (
 // startError classifies a failed container start based on Docker's error message.
 func (d *Driver) startError(c *driver.Config, err error) error {
 	text, network := d.errorText(err), isNetworkError(err)
-	if network && (hasText(err, "address already in use") || hasText(err, "port is already allocated")) {
+	inUse := hasText(err, "address already in use") || hasText(err, "port is already allocated")
+	if network && inUse {
 		port := takenPort(c, text)
 		return &driver.StartError{Failure: model.FailurePortTaken, Port: port,
 			Err: fmt.Errorf("port %d on %s is in use by another program", port, c.Address)}
@@ -76,7 +77,8 @@ func pullError(name string, err error, text string) error {
 	if missing {
 		what = "not found"
 	}
-	if missing && !denied && strings.Contains(name, "@") {
+	surelyMissing := missing && !denied
+	if surelyMissing && strings.Contains(name, "@") {
 		text = "the registry doesn't have this digest, and may have deleted it when the tag moved"
 	}
 	failed := &driver.StartError{Failure: model.FailureStart,

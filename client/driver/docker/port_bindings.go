@@ -100,7 +100,8 @@ func (d *Driver) withPortHolder(ctx context.Context, c *driver.Config, err error
 			continue
 		}
 		for _, p := range s.Ports {
-			if int(p.PublicPort) == conflict.Port && (p.IP == c.Address || p.IP == "0.0.0.0") {
+			sharesAddress := p.IP == c.Address || p.IP == "0.0.0.0"
+			if int(p.PublicPort) == conflict.Port && sharesAddress {
 				conflict.Holder = reason.PortHolder.New(containerName(s), s.Labels[labelJob])
 				conflict.Err = fmt.Errorf("port %d on %s is in use", conflict.Port, c.Address)
 				return conflict

@@ -166,7 +166,8 @@ type layer struct {
 // sizes are known yet.
 func (l layers) add(name string, m *jsonmessage.JSONMessage) string {
 	l.record(m)
-	if m.Status == "Extracting" && m.Progress != nil && m.Progress.Total == 0 && !l.needRegistry() {
+	sizeUnknown := m.Progress != nil && m.Progress.Total == 0
+	if m.Status == "Extracting" && sizeUnknown && !l.needRegistry() {
 		return unpacking(name, m)
 	}
 	var all layer

@@ -104,10 +104,12 @@ func (r *testRegistry) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 		w.WriteHeader(http.StatusUnauthorized)
 		return
 	}
+	if q.URL.Path == "/v2/" {
+		return
+	}
 	path, found := strings.CutPrefix(q.URL.Path, "/v2/shop/one/")
 	kind, name, _ := strings.Cut(path, "/")
 	switch {
-	case q.URL.Path == "/v2/":
 	case found && kind == "manifests" && (name == "1" || name == digest(r.blobs["manifest"])):
 		if r.stall != nil {
 			<-r.stall

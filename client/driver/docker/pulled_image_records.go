@@ -71,7 +71,9 @@ func (d *Driver) recordPull(ctx context.Context, name string, before map[string]
 	name = api.CanonicalImage(name)
 	foreign := false
 	for id, names := range before {
-		foreign = foreign || (slices.Contains(names.tags, name) && !slices.Contains(p.images[id].Names, name))
+		if slices.Contains(names.tags, name) && !slices.Contains(p.images[id].Names, name) {
+			foreign = true
+		}
 	}
 	if !foreign && !slices.Contains(record.Names, name) {
 		record.Names = append(record.Names, name)
@@ -96,7 +98,11 @@ func (p *pulledImages) addLoaded(id string, use driver.ImageUse) {
 func (p *pulledImages) addTemplate(id string, use driver.ImageUse) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if record, ours := p.images[id]; ours && use.Name != use.Written && !slices.Contains(record.Templates, use) {
+	record, ours := p.images[id]
+	if !ours {
+		return
+	}
+	if use.Name != use.Written && !slices.Contains(record.Templates, use) {
 		record.Templates = append(record.Templates, use)
 		p.images[id] = record
 		p.save()

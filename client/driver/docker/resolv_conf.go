@@ -24,9 +24,12 @@ func resolvConfOf(c *driver.Config) string {
 // file names a forwarder inside dockerd, which fails while the engine hangs or restarts. That forwarder is the fallback
 // if the file can't be used. Sidecars get the file from Docker, along with the network.
 func (d *Driver) mountResolvConf(h *container.HostConfig, c *driver.Config) {
-	if d.names.noMount.Load() || len(passedOptions(c.Options).list("dns")) > 0 ||
-		slices.ContainsFunc(h.Binds, func(entry string) bool { return hostPathDestination(entry) == resolvConf }) ||
-		slices.ContainsFunc(h.Mounts, func(m mount.Mount) bool { return path.Clean(m.Target) == resolvConf }) {
+	if d.names.noMount.Load() || len(passedOptions(c.Options).list("dns")) > 0 {
+		return
+	}
+	bound := slices.ContainsFunc(h.Binds, func(entry string) bool { return hostPathDestination(entry) == resolvConf })
+	mounted := slices.ContainsFunc(h.Mounts, func(m mount.Mount) bool { return path.Clean(m.Target) == resolvConf })
+	if bound || mounted { // The task has a file of its own.
 		return
 	}
 	file := resolvConfOf(c)

@@ -39,7 +39,11 @@ func (d *Driver) Stop(ctx context.Context, h driver.Handle, signal string, timeo
 	graceCtx, cancel := watchdog.WithTimeout(ctx, timeout)
 	defer cancel()
 	err = d.await(graceCtx, h.Data, container.WaitConditionNotRunning)
-	if err == nil || ctx.Err() != nil || graceCtx.Err() == nil {
+	if err == nil {
+		return false, nil
+	}
+	graceExpired := ctx.Err() == nil && graceCtx.Err() != nil
+	if !graceExpired {
 		return false, err
 	}
 	if err := d.kill(ctx, h.Data, "SIGKILL"); err != nil {
@@ -124,8 +128,10 @@ func (d *Driver) Remove(ctx context.Context, h driver.Handle) error {
 	if err := d.negotiate(ctx); err != nil {
 		return err
 	}
+	err = d.keepOutput(patiently(ctx), h)
 	// The engine reports "not implemented" for a console, which has no log.
-	if err := d.keepOutput(patiently(ctx), h); err != nil && !isNotFound(err) && !errdefs.IsNotImplemented(err) {
+	hasNoLog := isNotFound(err) || errdefs.IsNotImplemented(err)
+	if err != nil && !hasNoLog {
 		// Remove the container even if its output is unreadable.
 		d.log.Warn("failed to save container logs", "container", h.Data, "error", err)
 	}

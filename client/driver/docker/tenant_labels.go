@@ -71,7 +71,7 @@ func proxyVariables(own map[string]string, ofImage []string) (names []string) {
 	return names
 }
 
-// onlyDescribes reports whether a label is known to give no orders.
+// onlyDescribes reports whether a label is known to be plain metadata, which configures no program.
 func onlyDescribes(name string) bool {
 	return strings.HasPrefix(name, "org.opencontainers.image.") || strings.HasPrefix(name, "org.label-schema.") ||
 		slices.Contains([]string{"description", "maintainer", "vendor", "version"}, name)

@@ -85,8 +85,9 @@ func (d *Driver) applyUplink(ctx context.Context, b *driver.Bridge, id string, u
 	if err := json.Unmarshal([]byte(i.Config.Labels[labelMember]), &a.Member); err != nil {
 		return err
 	}
-	if e := i.NetworkSettings.Networks[b.Name]; e != nil && e.GlobalIPv6Address == "" &&
-		!refusesIPv6(i.HostConfig.Sysctls) {
+	e := i.NetworkSettings.Networks[b.Name]
+	lacksIPv6 := e != nil && e.GlobalIPv6Address == ""
+	if lacksIPv6 && !refusesIPv6(i.HostConfig.Sysctls) {
 		a.Address6 = b.Address6(a.Address)
 	}
 	namespace, err := d.openNetworkNamespace(ctx, id)
@@ -117,7 +118,8 @@ func (d *Driver) followFromStart(ctx context.Context, e *endpoint, id string) (d
 	if e.ipv6 || e.refusesIPv6 {
 		a.Address6 = netip.Addr{}
 	}
-	if u.MTU == e.mtu && !(u.IPv6 && a.Address6.IsValid()) {
+	needsIPv6 := u.IPv6 && a.Address6.IsValid()
+	if u.MTU == e.mtu && !needsIPv6 {
 		return func() { applied.Store(id, u) }
 	}
 	err := netns.FollowBridge(e.bridge, u)

@@ -46,7 +46,7 @@ func (d *Driver) fillVolumes(ctx context.Context, c *driver.Config, p driver.Pro
 				locked = v.Path
 			}
 		}
-		if err == nil && isNew(v) && !v.NoCopy && (!v.ReadOnly || v.NoWriter) && v.Destination != "/dev/shm" {
+		if err == nil && isNew(v) && takesImageFiles(v) {
 			err = d.fillVolume(ctx, c, v, p)
 		}
 		if err != nil {
@@ -57,9 +57,18 @@ func (d *Driver) fillVolumes(ctx context.Context, c *driver.Config, p driver.Pro
 	return unlock, nil
 }
 
+// takesImageFiles reports whether this mount fills a new volume from the image.
+func takesImageFiles(v driver.Volume) bool {
+	if v.NoCopy || v.Destination == "/dev/shm" {
+		return false
+	}
+	return !v.ReadOnly || v.NoWriter
+}
+
 // isNew reports whether Cube created the volume and it is still as it was then: empty and open to everybody.
 func isNew(v driver.Volume) bool {
-	if (v.Source == "" && !v.Scratch) || v.Configured {
+	instanceDir := v.Source == "" && !v.Scratch
+	if instanceDir || v.Configured {
 		return false
 	}
 	if info, err := os.Lstat(v.Path); err != nil || !info.IsDir() || info.Mode().Perm() != 0o777 {
@@ -152,7 +161,8 @@ func replaceEmptyDir(dir string, fill func(dir string) error) error {
 		return err
 	}
 	err = unix.Rename(staged, dir) // os.Rename refuses to replace a directory
-	if err != nil && !errors.Is(err, unix.ENOTEMPTY) && !errors.Is(err, unix.EEXIST) && !errors.Is(err, unix.EBUSY) {
+	inUse := errors.Is(err, unix.ENOTEMPTY) || errors.Is(err, unix.EEXIST) || errors.Is(err, unix.EBUSY)
+	if err != nil && !inUse {
 		return err
 	}
 	return disk.Sync()

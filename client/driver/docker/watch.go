@@ -98,8 +98,10 @@ func (d *Driver) describe(ctx context.Context, s container.Summary) *driver.Inst
 
 // hasEnded reports whether the container was started and has stopped.
 func hasEnded(s *container.State) bool {
-	return !s.Running && !s.Paused && !s.Restarting && s.Status != container.StateCreated &&
-		parseTime(s.StartedAt) != time.Time{}
+	if s.Running || s.Paused || s.Restarting {
+		return false
+	}
+	return s.Status != container.StateCreated && parseTime(s.StartedAt) != time.Time{}
 }
 
 // watcher holds the state for a single Watch call and is accessed only from that call's goroutine. Requests run in
@@ -279,8 +281,11 @@ func (w *watcher) handleResult(ctx context.Context, a watchResult) {
 	}
 	w.running--
 	delete(w.pending, a.container.id)
+	if isNotFound(a.err) {
+		w.next(ctx)
+		return
+	}
 	switch {
-	case isNotFound(a.err):
 	case a.err != nil:
 		w.failed(a.err)
 		w.syncTimer.Reset(retryAfter)

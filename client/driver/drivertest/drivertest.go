@@ -141,7 +141,10 @@ func Run(t *testing.T, h Harness) {
 		{"a sidecar requires a running instance", h.Parts, sidecarNeedsRunningMain},
 		{"a sidecar shares the network", h.Networks, partSharesTheNetwork},
 	} {
-		if !c.need || (h.Only != nil && !h.Only.MatchString(c.name)) {
+		if !c.need {
+			continue
+		}
+		if h.Only != nil && !h.Only.MatchString(c.name) {
 			continue
 		}
 		t.Run(c.name, func(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 
@@ -208,7 +209,7 @@ func surrounding(b *bench) {
 	if err := json.Unmarshal([]byte(first), &got); err != nil {
 		b.Fatalf("failed to parse output %q: %v", first, err)
 	}
-	if len(got.Args) != 3 || got.Args[0] != "one" || got.Args[1] != "two words" || got.Args[2] != "" {
+	if !slices.Equal(got.Args, []string{"one", "two words", ""}) {
 		b.Errorf("unexpected arguments: %q", got.Args)
 	}
 	for k, want := range map[string]string{"GREETING": "hello\tworld = 1", "CUBE_TEST": "yes"} {
@@ -275,7 +276,8 @@ func usageIsCounted(b *bench) {
 		b.Errorf("usage = %+v, want nonzero CPU time and memory below %d MiB", first,
 			c.Resources.Memory)
 	}
-	if second.CPU < first.CPU || !second.At.After(first.At) || first.At.Before(started.Add(-time.Second)) {
+	inOrder := second.CPU >= first.CPU && second.At.After(first.At)
+	if !inOrder || first.At.Before(started.Add(-time.Second)) {
 		b.Errorf("inconsistent usage: %+v, then %+v; started at %v", first, second, started)
 	}
 }

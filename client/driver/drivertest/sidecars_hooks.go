@@ -37,8 +37,9 @@ func sidecarsAreInstances(b *bench) {
 	for _, i := range b.list(d) {
 		found[i.Handle.Key] = i
 	}
-	if i, j := found[c.Key], found[sidecar.Key]; len(found) != 2 || i.Handle != main || j.Handle != h || !j.Running ||
-		j.Job != c.Job || j.Task != c.Task || j.Version != c.Version {
+	i, j := found[c.Key], found[sidecar.Key]
+	bothListed := len(found) == 2 && i.Handle == main && j.Handle == h
+	if !bothListed || !j.Running || !hasLabelsOf(j, c) {
 		b.Errorf("unexpected instances: %+v", found)
 	}
 	b.awaitPart(d, h, "out 2\n")

@@ -43,12 +43,17 @@ func startRuns(b *bench) {
 		b.Errorf("start time = %v, want between %v and now", at, before)
 	}
 	i := b.only(d)
-	if i.Handle != h || i.Job != c.Job || i.Task != c.Task || i.Version != c.Version || !i.Running || i.Exit != nil {
+	running := i.Running && i.Exit == nil
+	if i.Handle != h || !hasLabelsOf(i, c) || !running {
 		b.Errorf("List = %+v; want %+v of %s/%s version %d, running", i, h, c.Job, c.Task, c.Version)
 	}
 	if !i.StartedAt.Equal(at) {
 		b.Errorf("List returned start time %v, but Start returned %v", i.StartedAt, at)
 	}
+}
+
+func hasLabelsOf(i driver.Instance, c *driver.Config) bool {
+	return i.Job == c.Job && i.Task == c.Task && i.Version == c.Version
 }
 
 func startAdopts(b *bench) {

@@ -83,7 +83,7 @@ func stopAsks(b *bench) {
 		b.Fatalf("Stop = %v, %v; want no kill", killed, err)
 	}
 	x := e.of(h)
-	if x.Code != 7 || x.Signal != 0 || x.OOM {
+	if !exitedWith(x, 7) {
 		b.Errorf("exit after SIGTERM = %+v, want code 7 and no signal", x)
 	}
 	if x.FinishedAt.Before(at) || x.FinishedAt.After(time.Now().Add(time.Second)) {
@@ -92,6 +92,11 @@ func stopAsks(b *bench) {
 	if i := b.only(d); i.Running || i.Exit == nil || i.Exit.Code != 7 {
 		b.Errorf("List = %+v, want exit code 7", i)
 	}
+}
+
+// exitedWith reports whether the program ended by itself with the given code.
+func exitedWith(x driver.Exit, code int) bool {
+	return x.Code == code && x.Signal == 0 && !x.OOM
 }
 
 func stopKills(b *bench) {
@@ -166,10 +171,10 @@ func watchReports(b *bench) {
 	zero, _ := b.start(d, b.config(Program{Ends: true}))
 	killed, _ := b.start(d, b.config(Program{}))
 	b.stop(d, killed, "SIGKILL", time.Second)
-	if x := e.of(three); x.Code != 3 || x.Signal != 0 || x.OOM || x.FinishedAt.Before(before) {
+	if x := e.of(three); !exitedWith(x, 3) || x.FinishedAt.Before(before) {
 		b.Errorf("exit = %+v, want code 3", x)
 	}
-	if x := e.of(zero); x.Code != 0 || x.Signal != 0 || x.OOM {
+	if x := e.of(zero); !exitedWith(x, 0) {
 		b.Errorf("exit = %+v, want code 0", x)
 	}
 	if x := e.of(killed); x.Signal != int(syscall.SIGKILL) || x.OOM {

@@ -263,7 +263,8 @@ func (d *Driver) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) 
 			}
 			i := o.instances[in.Handle.Key]
 			all = append(all, i.written())
-			if i.exit == nil && r.Follow && r.Runs.Contains(i.key.Run()) {
+			followed := r.Follow && r.Runs.Contains(i.key.Run())
+			if i.exit == nil && followed {
 				l.until = i.wait()
 			}
 		}

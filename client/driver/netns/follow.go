@@ -22,7 +22,9 @@ func gateway6() netip.Addr { return netip.MustParseAddr("fe80::1") }
 // turned on forwarding, because service names may then have IPv6 addresses.
 func SandboxUplink() Uplink {
 	u := ReadUplink(EthernetMTU)
-	u.IPv6 = u.IPv6 || (IPv6Setting("all", "forwarding") == "1" && IPv6Setting("default", "disable_ipv6") == "0")
+	if !u.IPv6 {
+		u.IPv6 = IPv6Setting("all", "forwarding") == "1" && IPv6Setting("default", "disable_ipv6") == "0"
+	}
 	return u
 }
 

@@ -80,7 +80,8 @@ func (i *isolation) Enter(ctx context.Context, run *supervised.Run, e *supervise
 	var report supervised.ExecError
 	unreported := json.Unmarshal(text, &report) != nil
 	err = cmp.Or(ctx.Err(), err)
-	if err == nil && !unreported && report.Text == "" {
+	entered := !unreported && report.Text == ""
+	if err == nil && entered {
 		return command, nil
 	}
 	// Let runc reap its child. An orphan would keep the sandbox from ending until the machine's init process does.

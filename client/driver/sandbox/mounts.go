@@ -173,7 +173,10 @@ func checkDestination(destination string, own, all []specs.Mount) error {
 	}
 	for _, outer := range all {
 		rest, ok := below(destination, outer.Destination)
-		for ; ok && outer.Type == "bind" && len(rest) > 1; rest = filepath.Dir(rest) {
+		if !ok || outer.Type != "bind" {
+			continue
+		}
+		for ; len(rest) > 1; rest = filepath.Dir(rest) {
 			if isLink(outer.Source + rest) {
 				return fmt.Errorf("%q is a link", filepath.Join(outer.Destination, rest))
 			}

@@ -140,7 +140,8 @@ func (u sandboxUser) takeVolume(ctx context.Context, path string) error {
 		return err
 	}
 	err := dirtree.Walk(ctx, path+"/.", func(dir int, name string, stat *unix.Stat_t) error {
-		if dir == unix.AT_FDCWD || !isSandboxID(stat.Uid) || int(stat.Uid) == u.uid {
+		ofOtherSandbox := isSandboxID(stat.Uid) && int(stat.Uid) != u.uid
+		if dir == unix.AT_FDCWD || !ofOtherSandbox {
 			return nil
 		}
 		if err := unix.Fchownat(dir, name, u.uid, u.gid, unix.AT_SYMLINK_NOFOLLOW); !errors.Is(err, unix.ENOENT) {
@@ -148,8 +149,12 @@ func (u sandboxUser) takeVolume(ctx context.Context, path string) error {
 		}
 		return nil
 	})
-	if unclaimed := top.Uid == 0 && top.Mode&0o777 == 0o777; err != nil || (!unclaimed && !isSandboxID(top.Uid)) {
+	if err != nil {
 		return err
+	}
+	unclaimed := top.Uid == 0 && top.Mode&0o777 == 0o777
+	if !unclaimed && !isSandboxID(top.Uid) {
+		return nil
 	}
 	return os.Chown(path, u.uid, u.gid)
 }

@@ -180,7 +180,10 @@ func (s *streams) copyOutput(from *os.File, to io.Writer) error {
 		if s.ended.Load() {
 			left -= n
 		}
-		if err != nil && (!errors.Is(err, os.ErrDeadlineExceeded) || s.ended.Load()) {
+		if err == nil {
+			continue
+		}
+		if !errors.Is(err, os.ErrDeadlineExceeded) || s.ended.Load() {
 			return nil // a terminal returns EIO instead of EOF
 		}
 	}

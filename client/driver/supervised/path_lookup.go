@@ -27,7 +27,11 @@ func LookPath(command, path, dir string) (string, error) {
 			continue
 		}
 		candidate := filepath.Join(d, command)
-		if i, err := os.Stat(candidate); err == nil && !i.IsDir() && i.Mode()&0o111 != 0 {
+		i, err := os.Stat(candidate)
+		if err != nil {
+			continue
+		}
+		if !i.IsDir() && i.Mode()&0o111 != 0 {
 			return candidate, nil
 		}
 	}

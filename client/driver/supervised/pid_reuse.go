@@ -116,7 +116,8 @@ func (p *process) wait(ctx context.Context) error {
 func (p *process) await(ctx context.Context) error {
 	return awaitReadable(ctx, p.fd, func(fd int) bool {
 		n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0)
-		return n > 0 || (err != nil && !errors.Is(err, unix.EINTR))
+		failed := err != nil && !errors.Is(err, unix.EINTR)
+		return n > 0 || failed
 	})
 }
 

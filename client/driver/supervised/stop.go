@@ -127,8 +127,11 @@ func (d *Driver) Remove(ctx context.Context, h driver.Handle) error {
 	}
 	dir := runDir(home, h.Key.Restarts)
 	s, err := readState(dir)
-	if err != nil || s == nil || s.data() != h.Data {
+	if err != nil {
 		return err
+	}
+	if s == nil || s.data() != h.Data {
+		return nil // the instance has already been removed
 	}
 	x, err := d.exitOf(dir, s)
 	if err != nil {

@@ -72,7 +72,8 @@ func (a *Response) Add(r Record) error {
 // addSaved is like Add for a record from the archive. It reports the output that the archive has dropped, but only if
 // the request reaches back that far.
 func (a *Response) addSaved(r Record) error {
-	missing := a.afterCut && r.Stream != Gap && (a.request.Since.IsZero() || r.At.After(a.request.Since))
+	reachesBack := a.request.Since.IsZero() || r.At.After(a.request.Since)
+	missing := a.afterCut && r.Stream != Gap && reachesBack
 	a.afterCut = r.Stream == Gap
 	if missing && a.history != nil {
 		a.cuts = append(a.cuts, a.history.added)
@@ -87,7 +88,10 @@ func (a *Response) addSaved(r Record) error {
 // gap tells the reader that output is missing. It is normal for a run's oldest output to have been deleted, so a gap at
 // the start of a run is reported only in follow mode.
 func (a *Response) gap() error {
-	if a.history != nil || a.inGap || (!a.inRun && !a.following) {
+	if a.history != nil || a.inGap {
+		return nil
+	}
+	if !a.inRun && !a.following {
 		return nil
 	}
 	if err := a.EndRun(); err != nil {
@@ -114,9 +118,10 @@ func (a *Response) writeGap() error {
 // EndRun marks the end of a run's output. If timestamps or records were requested, it terminates any incomplete line,
 // unless the request is for unfinished lines.
 func (a *Response) EndRun() error {
+	wantsWholeLines := !a.request.Unfinished && (a.request.Timestamps || a.request.Records)
 	for _, s := range []Stream{Stdout, Stderr} {
 		l := a.lines[s]
-		if l.open && !a.request.Unfinished && (a.request.Timestamps || a.request.Records) {
+		if l.open && wantsWholeLines {
 			if err := a.Add(Record{Stream: s, At: l.at, Text: []byte{'\n'}}); err != nil {
 				return err
 			}
@@ -163,7 +168,8 @@ func (a *Response) write(r Record) error {
 	}
 	l := a.lines[r.Stream]
 	if len(l.held) == 0 {
-		if l.broken && len(r.Text) == 1 && r.Whole() {
+		onlyNewline := len(r.Text) == 1 && r.Whole()
+		if l.broken && onlyNewline {
 			// Everything but the newline has already been flushed, so don't emit an empty line.
 			l.broken = false
 			return nil

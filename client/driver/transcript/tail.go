@@ -55,7 +55,11 @@ func (t *Tail) Add(r Record) {
 	last := &s.lines[len(s.lines)-1]
 	last.Text = append(last.Text, r.Text...)
 	s.bytes += len(r.Text)
-	for len(s.lines) > 1 && (len(s.lines) > t.lines || s.bytes-len(s.lines[0].Text) >= t.size) {
+	for len(s.lines) > 1 {
+		surplus := len(s.lines) > t.lines || s.bytes-len(s.lines[0].Text) >= t.size
+		if !surplus {
+			break
+		}
 		s.bytes -= len(s.lines[0].Text)
 		s.lines[0] = tailLine{}
 		s.lines = s.lines[1:]
