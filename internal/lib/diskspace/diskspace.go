@@ -53,7 +53,8 @@ func (s Space) Shortage(before api.LowDisk) api.LowDisk {
 		now.Inodes = true
 	}
 	changed := max(now.Percent-before.Percent, before.Percent-now.Percent)
-	if now.Level == before.Level && now.Inodes == before.Inodes && changed < 2 {
+	sameShortage := now.Level == before.Level && now.Inodes == before.Inodes
+	if sameShortage && changed < 2 {
 		now.Percent = before.Percent
 	}
 	return now
@@ -69,7 +70,8 @@ func shortage(free, size int64, before api.DiskLevel) api.LowDisk {
 		{api.DiskCritical, min(size/100*3, 5<<30), min(size/100*4, 6<<30)},
 		{api.DiskLow, min(size/10, 50<<30), min(size/100*11, 55<<30)},
 	} {
-		if free < t.limit || (free < t.leave && !t.level.Exceeds(before)) {
+		persists := free < t.leave && !t.level.Exceeds(before)
+		if free < t.limit || persists {
 			return api.LowDisk{Level: t.level, Percent: 100 - int(100*float64(free)/float64(size))}
 		}
 	}

@@ -39,7 +39,8 @@ func Run(ctx context.Context) {
 	}
 }
 
-// pays takes the bytes allocated in the latest interval and since the latest trim, and those that a collection scans.
+// pays reports whether a trim is worth its cost. recent and sinceTrim are the bytes allocated in the latest interval
+// and since the latest trim. scannable is the number of bytes that a collection scans.
 func pays(recent, sinceTrim, scannable uint64) bool {
 	return recent <= busyBytes && scannable <= maxScannable && sinceTrim >= max(minGarbage, scannable/2)
 }

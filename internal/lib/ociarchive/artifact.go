@@ -130,7 +130,9 @@ func WriteFile(archive *tar.Writer, h *tar.Header, file string, tee io.Writer) e
 		return err
 	}
 	n, err := io.Copy(archive, io.TeeReader(f, tee))
-	if errors.Is(err, tar.ErrWriteTooLong) || (err == nil && n < h.Size) {
+	grew := errors.Is(err, tar.ErrWriteTooLong)
+	shrank := err == nil && n < h.Size
+	if grew || shrank {
 		return fmt.Errorf("%s changed while it was read: try again", file)
 	}
 	return err

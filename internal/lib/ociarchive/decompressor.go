@@ -42,7 +42,8 @@ func (d *decompressor) open(r io.Reader) (plain io.Reader, compressed bool, err 
 
 // isZstd reports whether four bytes start a normal frame or a skippable frame (RFC 8878, section 3.1).
 func isZstd(magic string) bool {
-	return magic == "\x28\xb5\x2f\xfd" || (len(magic) == 4 && magic[0]&0xf0 == 0x50 && magic[1:] == "\x2a\x4d\x18")
+	skippable := len(magic) == 4 && magic[0]&0xf0 == 0x50 && magic[1:] == "\x2a\x4d\x18"
+	return magic == "\x28\xb5\x2f\xfd" || skippable
 }
 
 // Decompress returns the content of r, which may be plain or compressed with gzip or zstd. Reading fails if

@@ -76,7 +76,8 @@ func (a *Archive) dockerConfig(contents entry) (entry, error) {
 	// Tools name the file after its digest, with various prefixes and suffixes.
 	hex := regexp.MustCompile(`[0-9a-f]{64}`).FindString(name)
 	oversized := config.Size > api.MaxImageConfigSize // Such a file has no digest yet, and is rejected when it is read.
-	if !ok || (hex != "" && !oversized && config.Digest != "sha256:"+hex) {
+	corrupt := hex != "" && !oversized && config.Digest != "sha256:"+hex
+	if !ok || corrupt {
 		return entry{}, invalid("the image's configuration %.100q is missing from the archive or is corrupt", name)
 	}
 	return config, nil
@@ -99,11 +100,11 @@ func (a *Archive) ociConfig(next entry) (entry, error) {
 			}
 			return config, nil
 		}
-		// An index can list platforms that were not exported. It can also list attestations, which have the platform
-		// "unknown".
+		// An index can list platforms that were not exported. It can also list attestations.
 		present := slices.DeleteFunc(node.Manifests, func(d ocispec.Descriptor) bool {
-			_, ok := a.byDigest[string(d.Digest)]
-			return !ok || (d.Platform != nil && d.Platform.OS == "unknown")
+			_, exported := a.byDigest[string(d.Digest)]
+			attestation := d.Platform != nil && d.Platform.OS == "unknown"
+			return !exported || attestation
 		})
 		if len(present) != 1 {
 			return entry{}, notOneImage(len(present))

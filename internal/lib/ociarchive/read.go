@@ -188,8 +188,10 @@ func tooLarge(limit int64) error {
 }
 
 func damaged(err error) error {
-	code := api.CodeOf(err)
-	if _, ok := errors.AsType[*fs.PathError](err); ok || code == api.CodeInvalid || code == api.CodeTooLarge {
+	if _, ok := errors.AsType[*fs.PathError](err); ok {
+		return err
+	}
+	if code := api.CodeOf(err); code == api.CodeInvalid || code == api.CodeTooLarge {
 		return err
 	}
 	if IsWindowTooLarge(err) {

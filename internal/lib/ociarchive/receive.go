@@ -87,7 +87,9 @@ func (r *Receiver) askForMore() (more bool) {
 		return false // The engine has pushed one platform of a multi-platform image, which can't be verified.
 	}
 	want := func(blob ocispec.Descriptor) {
-		if wanted, seen := r.wanted[string(blob.Digest)]; blob.Digest != "" && (wanted || !seen) {
+		wanted, seen := r.wanted[string(blob.Digest)]
+		arrived := seen && !wanted
+		if blob.Digest != "" && !arrived {
 			r.wanted[string(blob.Digest)], more = true, true
 		}
 	}

@@ -38,8 +38,12 @@ func Find(log io.Reader, start LSN, moment time.Time) (LSN, error) {
 	page := make([]byte, PageSize)
 	for at := start; ; at += PageSize {
 		n, readErr := io.ReadFull(log, page)
-		if err := f.scan(at, page[:n]); err != nil || f.passed || readErr == io.EOF || readErr == io.ErrUnexpectedEOF {
+		if err := f.scan(at, page[:n]); err != nil {
 			return f.end, err
+		}
+		logEnded := readErr == io.EOF || readErr == io.ErrUnexpectedEOF
+		if f.passed || logEnded {
+			return f.end, nil
 		}
 		if readErr != nil {
 			return f.end, readErr
@@ -94,7 +98,10 @@ func (f *finder) scan(at LSN, page []byte) error {
 
 func (f *finder) finishRecord(end LSN) error {
 	r := f.record
-	if len(r) < recordHeader || r[17] != transactionManager || r[16]&operationMask > opAbortPrepared {
+	if len(r) < recordHeader {
+		return nil
+	}
+	if r[17] != transactionManager || r[16]&operationMask > opAbortPrepared {
 		return nil
 	}
 	offset := dataOffset(r)

@@ -143,8 +143,10 @@ func (b *Backup) run(ctx context.Context, p Pass, stdin io.Reader, args ...strin
 	start := time.Now()
 	line := func(line string) {
 		var m message
+		if json.Unmarshal([]byte(line), &m) != nil {
+			return
+		}
 		switch {
-		case json.Unmarshal([]byte(line), &m) != nil:
 		case m.Type == "status":
 			p.Progress(m.Copied, m.Total)
 		case m.Type == "summary":
@@ -159,7 +161,8 @@ func (b *Backup) run(ctx context.Context, p Pass, stdin io.Reader, args ...strin
 	}
 	args = append([]string{"backup", "--json", "--host=cube"}, args...)
 	err := b.session.run(ctx, command{args: args, stdin: stdin, line: line})
-	if err == nil || (err == errIncomplete && (vanished || unreadable != nil)) {
+	explained := err == errIncomplete && (vanished || unreadable != nil)
+	if err == nil || explained {
 		err = unreadable
 	}
 	if err != nil {
@@ -167,7 +170,8 @@ func (b *Backup) run(ctx context.Context, p Pass, stdin io.Reader, args ...strin
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if summary.Snapshot == "" || !strings.HasPrefix(b.id, summary.Snapshot) || b.before != nil {
+	namesHeldSnapshot := summary.Snapshot != "" && strings.HasPrefix(b.id, summary.Snapshot)
+	if !namesHeldSnapshot || b.before != nil {
 		return Summary{}, errors.New("restic didn't report its snapshot as expected: install another version")
 	}
 	b.summary = Summary{b.id, summary.Files, summary.Size}
@@ -184,15 +188,15 @@ func (b *Backup) readError(m message, start time.Time) error {
 		err = unix.Access(path, unix.R_OK)
 	}
 	created := cmp.Or(stat.Btime, stat.Ctime) // not every file system knows
-	switch text := m.Error.Message; {
+	text := m.Error.Message
+	switch {
 	case strings.HasSuffix(text, syscall.ENOENT.Error()), err == syscall.ENOTDIR:
 		err = syscall.ENOENT
 	case text != "" && !strings.Contains(text, "changed type"):
 		err = errors.New(text[strings.LastIndex(" "+text, ": ")+1:])
-	case err != nil:
-	case time.Unix(created.Sec, int64(created.Nsec)).After(start):
+	case err == nil && time.Unix(created.Sec, int64(created.Nsec)).After(start): // The file was replaced.
 		err = syscall.ENOENT
-	default:
+	case err == nil:
 		err = syscall.EIO
 	}
 	return fmt.Errorf("failed to read %.200q: %w", name, err)
@@ -225,11 +229,13 @@ func (b *Backup) intercept(w http.ResponseWriter, r *http.Request) (served bool,
 			err = callOnce(&b.after)
 		}
 		return true, err
-	case b.id == "" || (id != "" && id != b.id):
+	case b.id == "":
 		return false, nil
 	case id == "":
 		w.Header().Set("Content-Type", listFormat)
 		return true, json.NewEncoder(w).Encode([]listed{{b.id, int64(len(b.snapshot))}})
+	case id != b.id:
+		return false, nil
 	}
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(b.snapshot))
 	return true, nil

@@ -152,8 +152,10 @@ func (k *masterKey) packMatches(pack []byte, blobs []indexedBlob) bool {
 		if content > maxPackContent {
 			return false
 		}
-		if int64(b.Offset) != int64(len(pack)-len(rest)) || int64(b.Length) > int64(len(rest)) ||
-			!k.blobMatches(rest[:b.Length], b, decoder) {
+		if int64(b.Offset) != int64(len(pack)-len(rest)) || int64(b.Length) > int64(len(rest)) {
+			return false
+		}
+		if !k.blobMatches(rest[:b.Length], b, decoder) {
 			return false
 		}
 		rest = rest[b.Length:]
@@ -169,7 +171,10 @@ func (k *masterKey) packMatches(pack []byte, blobs []indexedBlob) bool {
 
 func (k *masterKey) blobMatches(sealed []byte, b indexedBlob, decoder *zstd.Decoder) bool {
 	plain, err := k.decrypt(sealed)
-	if err != nil || (b.Type != "data" && b.Type != "tree") {
+	if err != nil {
+		return false
+	}
+	if b.Type != "data" && b.Type != "tree" {
 		return false
 	}
 	content, want := io.Reader(bytes.NewReader(plain)), int64(len(plain))

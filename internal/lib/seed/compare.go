@@ -25,21 +25,25 @@ func (l Listing) Compare(base Listing) (edits, missing []string) {
 		}
 	}
 	for _, name := range base.Names() {
-		switch old := base.Entries[name]; {
-		case old.Kind == Dir || l.Entries[name].Kind != "":
-		case old.Tracked:
+		old := base.Entries[name]
+		if old.Kind == Dir || l.Entries[name].Kind != "" {
+			continue
+		}
+		if old.Tracked {
 			edits = append(edits, name)
-		default:
+		} else {
 			missing = append(missing, name)
 		}
 	}
 	return edits, missing
 }
 
-// same only looks at the time if there is no checksum, because every checkout sets it anew.
+// same reports whether two entries are equal. It only compares their times if a checksum is missing, because every
+// checkout sets the time anew.
 func (e Entry) same(o Entry) bool {
 	sameContent := e.Content == o.Content
-	if e.Kind == File && (e.Content == "" || o.Content == "") {
+	lacksChecksum := e.Content == "" || o.Content == ""
+	if e.Kind == File && lacksChecksum {
 		sameContent = e.Size == o.Size && e.Modified == o.Modified
 	}
 	return sameContent && e.Kind == o.Kind && e.Mode == o.Mode && e.UID == o.UID && e.GID == o.GID
@@ -52,27 +56,34 @@ func (l Listing) Inherit(base Listing) {
 		hadFiles[path.Dir(name)] = hadFiles[path.Dir(name)] || hadFiles[name] || base.Entries[name].Kind != Dir
 	}
 	for _, name := range base.Names() {
-		switch old, e := base.Entries[name], l.Entries[name]; {
-		case old.Origin == l.Origin || old.Origin == "":
+		old, e := base.Entries[name], l.Entries[name]
+		if old.Origin == l.Origin || old.Origin == "" {
+			continue
+		}
+		wasEmptyDir := old.Kind == Dir && !hadFiles[name]
+		hasParent := l.Entries[path.Dir(name)].Kind == Dir
+		switch {
 		case e.Kind == old.Kind:
 			l.Entries[name] = e.withPermissionsOf(old)
-		case e.Kind == "" && old.Kind == Dir && !hadFiles[name] && l.Entries[path.Dir(name)].Kind == Dir:
+		case e.Kind == "" && wasEmptyDir && hasParent:
 			l.Entries[name] = old
 		}
 	}
 }
 
-// withPermissionsOf only keeps whether e is executable, which Git carries.
+// withPermissionsOf returns e with the owner and mode of old. A file keeps its executable bit, because Git carries it.
 func (e Entry) withPermissionsOf(old Entry) Entry {
 	executable := e.Mode&0o100 != 0
 	e.Origin = old.Origin
 	e.Mode = old.Mode
 	e.UID, e.GID = old.UID, old.GID
-	switch {
-	case e.Kind != File || executable == (old.Mode&0o100 != 0):
-	case executable:
+	wasExecutable := old.Mode&0o100 != 0
+	if e.Kind != File || executable == wasExecutable {
+		return e
+	}
+	if executable {
 		e.Mode |= e.Mode & 0o444 >> 2
-	default:
+	} else {
 		e.Mode &^= 0o111
 	}
 	return e

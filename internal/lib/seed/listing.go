@@ -126,8 +126,8 @@ func Parse(data []byte) (l Listing, err error) {
 		if e.Salt != "" {
 			secrets++
 		}
-		if !ValidName(name) || l.Entries[path.Dir(name)].Kind != Dir || e.Size < 0 ||
-			!slices.Contains([]Kind{File, Dir, Link}, e.Kind) || e.Mode != KeptMode(e.Kind, e.Mode) {
+		inTree := ValidName(name) && l.Entries[path.Dir(name)].Kind == Dir
+		if !inTree || !e.wellFormed() {
 			return l, fmt.Errorf("the seed's entry %.80q is invalid", name)
 		}
 	}
@@ -135,6 +135,10 @@ func Parse(data []byte) (l Listing, err error) {
 		return l, errors.New("the seed has too many secret files")
 	}
 	return l, nil
+}
+
+func (e Entry) wellFormed() bool {
+	return e.Size >= 0 && slices.Contains([]Kind{File, Dir, Link}, e.Kind) && e.Mode == KeptMode(e.Kind, e.Mode)
 }
 
 // ValidName reports whether a seed can have an entry with this path.

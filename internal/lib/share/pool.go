@@ -126,7 +126,11 @@ func (p *PoolOf[H]) next() (holder H, best *waiter) {
 	var fewest int64
 	for name, queue := range p.waiting {
 		own, w := p.held[name], queue[0]
-		if w.rule(own, p.total, 1) && (best == nil || own < fewest || (own == fewest && w.turn < best.turn)) {
+		if !w.rule(own, p.total, 1) {
+			continue
+		}
+		winsTie := best != nil && own == fewest && w.turn < best.turn
+		if best == nil || own < fewest || winsTie {
 			holder, best = name, w
 			fewest = own
 		}

@@ -38,6 +38,7 @@ func Each(limit int64) Rule {
 // doesn't use namespaces can then use the whole resource, whose total the caller has to limit.
 func (r Rule) UnlessSingleTeam(namespace api.Root) Rule {
 	return func(own, total, n int64) bool {
-		return (namespace == api.DefaultNamespace && own == total) || r(own, total, n)
+		singleTeam := namespace == api.DefaultNamespace && own == total
+		return singleTeam || r(own, total, n)
 	}
 }

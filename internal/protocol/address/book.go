@@ -149,7 +149,11 @@ func (b *Book) Doubt() {
 
 // accepts reports whether a could become the external address. A private address never replaces a public one.
 func (r *Record) accepts(a netip.Addr) bool {
-	return CanBeExternal(r.Own, a) && (!r.External.IsValid() || IsPrivate(r.External) || !IsPrivate(a))
+	if !CanBeExternal(r.Own, a) {
+		return false
+	}
+	hasPublic := r.External.IsValid() && !IsPrivate(r.External)
+	return !hasPublic || !IsPrivate(a)
 }
 
 func (b *Book) update(change func(*Record)) {

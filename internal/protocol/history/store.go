@@ -113,7 +113,9 @@ func (s *Store) Read(now int64, q rpc.HistoryQuery) *rpc.History {
 	h := &rpc.History{Now: now, Full: s.refusedAt > from}
 	domain := api.JobDomain(q.Job)
 	for key, all := range s.series {
-		if _, job, _ := strings.Cut(key.Service, "."); key.Service != "" && !q.AllJobs && job != domain {
+		_, job, _ := strings.Cut(key.Service, ".")
+		ofOtherJob := key.Service != "" && job != domain
+		if ofOtherJob && !q.AllJobs {
 			continue
 		}
 		list := all[tierFor(q.Last)]

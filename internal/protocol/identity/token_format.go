@@ -47,7 +47,8 @@ func withChecksum(text string) string {
 
 // TokenPin returns the root CA pin in a token. The error does not include the token.
 func TokenPin(token string) (string, error) {
-	if token == "" || tokenRegexp().FindString(token) != token || withChecksum(token[:len(token)-8]) != token {
+	wellFormed := token != "" && tokenRegexp().FindString(token) == token
+	if !wellFormed || withChecksum(token[:len(token)-8]) != token {
 		return "", errors.New("invalid token: copy the entire token, starting with cube_")
 	}
 	return strings.Split(token, "_")[1], nil

@@ -91,7 +91,10 @@ func isBusy(err error) bool { return errors.Is(err, syscall.EAGAIN) }
 // user can become root at any time and has nothing to gain from impersonating an agent.
 func controlsDocker(uid int) bool {
 	var socket syscall.Stat_t
-	if syscall.Stat("/var/run/docker.sock", &socket) != nil || socket.Uid != 0 || socket.Mode&syscall.S_IWGRP == 0 {
+	if syscall.Stat("/var/run/docker.sock", &socket) != nil {
+		return false
+	}
+	if socket.Uid != 0 || socket.Mode&syscall.S_IWGRP == 0 {
 		return false
 	}
 	u, err := user.LookupId(strconv.Itoa(uid))

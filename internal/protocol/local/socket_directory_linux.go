@@ -25,7 +25,8 @@ const (
 func Dir() (string, error) {
 	owner, err := dirOwner(systemDir)
 	canCreate := os.Geteuid() == 0 && unix.Access(filepath.Dir(systemDir), unix.W_OK) == nil
-	if canCreate || (err == nil && owner == os.Geteuid()) {
+	owned := err == nil && owner == os.Geteuid()
+	if canCreate || owned {
 		return systemDir, prepareDir(systemDir)
 	}
 	// Any user can claim a name in /tmp. Try alternatives in a fixed order, so that all of a user's agents choose the

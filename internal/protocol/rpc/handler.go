@@ -47,7 +47,9 @@ func NewHandler(d Dispatcher, p Peer, sender senderFunc) CallFunc {
 func fromNode[In nodeRequest, Out any](sender senderFunc,
 	f func(context.Context, In) (*Out, error)) func(context.Context, In) (*Out, error) {
 	return func(ctx context.Context, in In) (*Out, error) {
-		if role, id := sender(ctx); role != api.RoleClient || id == "" || in.sender() != id {
+		role, id := sender(ctx)
+		isNode := role == api.RoleClient && id != ""
+		if !isNode || in.sender() != id {
 			return nil, wrongNodeError(role, id, in.sender())
 		}
 		if err := in.sanitize(); err != nil {

@@ -123,12 +123,17 @@ func (l *lender) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	switch p := report.Progress; {
-	case p == nil:
+	p := report.Progress
+	if p == nil {
 		l.outcome = &report
 		l.end()
-	case l.progress == nil:
-	case p.Stage == api.BackupCopying, p.Stage == api.BackupPaused, p.Stage == api.BackupUploading:
+		return
+	}
+	if l.progress == nil {
+		return
+	}
+	switch p.Stage {
+	case api.BackupCopying, api.BackupPaused, api.BackupUploading:
 		l.progress(api.VolumeBackupProgress{Stage: p.Stage, Copied: max(0, p.Copied), Total: max(0, p.Total)})
 	}
 }

@@ -78,7 +78,8 @@ type RequestTotal struct {
 func (t RequestTotal) AverageSince(earlier RequestTotal) (float64, bool) {
 	busy := t.Busy - earlier.Busy
 	elapsed := t.Elapsed - earlier.Elapsed
-	if t.Counter != earlier.Counter || elapsed <= 0 || busy < 0 {
+	outOfOrder := elapsed <= 0 || busy < 0
+	if t.Counter != earlier.Counter || outOfOrder {
 		return 0, false
 	}
 	return float64(busy) / float64(elapsed), true

@@ -58,14 +58,15 @@ func (s *Session) Call(ctx context.Context, method string, body []byte) ([]byte,
 // handleResponse passes a response to the caller, unless the call was canceled.
 func (s *Session) handleResponse(kind byte, number uint32, body []byte) {
 	replyCh := s.outgoing.remove(number)
-	switch {
-	case replyCh == nil:
-	case kind == frameResponse:
-		replyCh <- reply{body: body}
-	default:
-		code, message, _ := bytes.Cut(body, []byte("\n"))
-		replyCh <- reply{err: api.Errorf(api.Code(code), "%s", message)}
+	if replyCh == nil {
+		return
 	}
+	if kind == frameResponse {
+		replyCh <- reply{body: body}
+		return
+	}
+	code, message, _ := bytes.Cut(body, []byte("\n"))
+	replyCh <- reply{err: api.Errorf(api.Code(code), "%s", message)}
 }
 
 // handleCall runs the handler for an incoming call in a new goroutine, which Serve waits for.

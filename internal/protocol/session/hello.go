@@ -37,16 +37,21 @@ type Hello struct {
 // Admit checks that the hello is addressed to the given cluster and server. It returns CodeForbidden if the cluster
 // doesn't match, and CodeConflict if the server doesn't. Empty values match anything.
 func (h Hello) Admit(clusterID, id string) error {
-	if h.ClusterID != "" && clusterID != "" && h.ClusterID != clusterID {
+	if conflicts(h.ClusterID, clusterID) {
 		return api.Errorf(api.CodeForbidden, "this server belongs to cluster %s, but %s %s belongs to cluster %s",
 			clusterID, h.Role, h.Sender, h.ClusterID)
 	}
-	if h.Target != "" && id != "" && h.Target != id {
+	if conflicts(h.Target, id) {
 		return api.Errorf(api.CodeConflict, "this is server %s, not %s: the address now belongs to a different server",
 			id,
 			h.Target)
 	}
 	return nil
+}
+
+// conflicts reports whether two IDs are both known, and differ.
+func conflicts(a, b string) bool {
+	return a != "" && b != "" && a != b
 }
 
 type peerKey struct{}

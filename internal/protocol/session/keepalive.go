@@ -160,7 +160,10 @@ func (s *Session) startKeepalive(h Handler) {
 // checkKeepalive runs when the timer fires.
 func (s *Session) checkKeepalive(h Handler) {
 	sentAt, timedOut := s.keepalive.timedOut()
-	slow := timedOut && acknowledged(s.conn, s.now()-sentAt) && (h.GiveUp == nil || !h.GiveUp())
+	slow := false
+	if timedOut && acknowledged(s.conn, s.now()-sentAt) {
+		slow = h.GiveUp == nil || !h.GiveUp()
+	}
 	action, next := s.keepalive.check(s.now(), time.Duration(s.lastRead.Load()), time.Duration(s.lastWrite.Load()),
 		slow)
 	if action == actionClose {

@@ -199,7 +199,9 @@ func (g *Generator) object(t reflect.Type, d Direction) Object {
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		f := fields[name]
 		properties[name] = g.property(f, d)
-		if (d == Request && f.Required) || (d == Response && !f.omitted && !f.conditional) {
+		mustBeSent := d == Request && f.Required
+		alwaysReturned := d == Response && !f.omitted && !f.conditional
+		if mustBeSent || alwaysReturned {
 			required = append(required, name)
 		}
 	}
@@ -275,7 +277,10 @@ func (g *Generator) Enum(f Field) Object {
 	if constants := g.source(f.owner.PkgPath()).enums[f.owner.Name()+"."+f.Name]; constants != nil {
 		return g.enum(f.Type, f.owner.PkgPath(), constants)
 	}
-	if g.constants(f.Type) != nil || (f.Type.Kind() == reflect.Slice && g.constants(f.Type.Elem()) != nil) {
+	if g.constants(f.Type) != nil {
+		return g.Of(f.Type, Response)
+	}
+	if f.Type.Kind() == reflect.Slice && g.constants(f.Type.Elem()) != nil {
 		return g.Of(f.Type, Response)
 	}
 	return nil
@@ -288,7 +293,8 @@ func (g *Generator) property(f Field, d Direction) Object {
 		g.problems = append(g.problems, fmt.Errorf("%s.%s needs a unit in its comment", f.owner, f.Name))
 	}
 	description := f.Description
-	if kind := f.Type.Kind(); description == "" && (kind == reflect.Slice || kind == reflect.Map) {
+	isCollection := f.Type.Kind() == reflect.Slice || f.Type.Kind() == reflect.Map
+	if description == "" && isCollection {
 		description = g.Describe(f.Type.PkgPath(), f.Type.Name())
 	}
 	if unit != "" {
@@ -312,8 +318,9 @@ func (g *Generator) values(f Field, d Direction) Object {
 		canBeEmpty = !f.Required
 	}
 	kind, enum := f.Type.Kind(), g.Enum(f)
+	typeHasNil := kind == reflect.Pointer || kind == reflect.Slice || kind == reflect.Map
 	switch {
-	case canBeNil && (kind == reflect.Pointer || kind == reflect.Slice || kind == reflect.Map):
+	case canBeNil && typeHasNil:
 		return orNull(g.Of(f.Type, d))
 	case enum == nil:
 		return g.Of(f.Type, d)

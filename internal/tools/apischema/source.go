@@ -131,7 +131,10 @@ func (s *source) describe(key string) string {
 	typeName, _, _ := strings.Cut(key, ".")
 	return word.ReplaceAllStringFunc(s.comments[key], func(name string) string {
 		c, isConstant := s.scope.Lookup(name).(*types.Const)
-		if _, isField := s.comments[typeName+"."+name]; isField || !isConstant || !c.Exported() {
+		if !isConstant || !c.Exported() {
+			return name
+		}
+		if _, isField := s.comments[typeName+"."+name]; isField {
 			return name
 		}
 		switch {

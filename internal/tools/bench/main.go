@@ -14,6 +14,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 
 	"cube/internal/tools/bench/fleet"
@@ -77,7 +78,7 @@ func main() {
 
 // dispatch runs the scenario named by args.
 func dispatch(ctx context.Context, args []string, help io.Writer) error {
-	if len(args) == 0 || args[0] == "-h" || args[0] == "-help" || args[0] == "--help" || args[0] == "help" {
+	if len(args) == 0 || slices.Contains([]string{"-h", "-help", "--help", "help"}, args[0]) {
 		usage(help)
 		return nil
 	}

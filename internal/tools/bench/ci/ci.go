@@ -103,7 +103,11 @@ func CheckLimits(r *result.Result) error {
 	}
 	var missed []string
 	for _, b := range limits {
-		if f, ok := r.Metric(b.Metric); ok && f.Met != nil && !*f.Met {
+		f, ok := r.Metric(b.Metric)
+		if !ok {
+			continue
+		}
+		if f.Met != nil && !*f.Met {
 			missed = append(missed,
 				fmt.Sprintf("%s is %.4g %s (baseline %.4g, limit %.4g): %s", b.Metric, f.Value, b.Unit,
 					b.Measured, b.AtMost, b.Reason))
@@ -218,7 +222,10 @@ func measureMicro(ctx context.Context, _ Config, metrics map[string]float64) err
 func parseMetric(text, benchmark, unit string) (float64, error) {
 	for line := range strings.Lines(text) {
 		words := strings.Fields(line)
-		if len(words) == 0 || (words[0] != benchmark && !strings.HasPrefix(words[0], benchmark+"-")) {
+		if len(words) == 0 {
+			continue
+		}
+		if words[0] != benchmark && !strings.HasPrefix(words[0], benchmark+"-") {
 			continue
 		}
 		for i, w := range words {

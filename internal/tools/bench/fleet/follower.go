@@ -142,7 +142,8 @@ func (f *follower) Apply(_ context.Context, u *rpc.RoutingUpdate) error {
 				arrivals.Healthy = append(arrivals.Healthy, time.Since(at.(time.Time)))
 			}
 		}
-		if f.recording.Load() && len(old) > 0 && len(ids) == 0 {
+		emptied := len(old) > 0 && len(ids) == 0
+		if f.recording.Load() && emptied {
 			arrivals.Emptied[s.Name] = append(arrivals.Emptied[s.Name], time.Now().UnixNano())
 		}
 		f.endpoints[s.Name] = ids

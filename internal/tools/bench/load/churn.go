@@ -208,7 +208,8 @@ func (c Churn) resubmit(ctx context.Context, j Job) (time.Time, error) {
 		if err != nil {
 			return time.Time{}, fmt.Errorf("failed to watch %s: %w", j.Name, err)
 		}
-		if meta.Index >= registered.Index && !job.Stopped && job.Counts.Running >= j.Count {
+		allRunning := !job.Stopped && job.Counts.Running >= j.Count
+		if meta.Index >= registered.Index && allRunning {
 			return time.Now(), nil
 		}
 		q.Index = meta.Index

@@ -84,15 +84,13 @@ func (t *Tracker) poll(ctx context.Context, from *rest.Client, done func([]*api.
 			s := t.Last()
 			return fmt.Errorf("failed to watch the jobs: %d instances placed, %d running: %w", s.Placed, s.Running,
 				ctx.Err())
-		case err != nil && isRetryable(err):
-			// An election is probably in progress. Keep the last known state.
-		case err != nil:
-			return fmt.Errorf("failed to watch the jobs: %w", err)
-		default:
+		case err == nil:
 			q.Index = meta.Index
 			if done(jobs, time.Now()) {
 				return nil
 			}
+		case !isRetryable(err): // A retryable error probably means an election, so the last known state stands.
+			return fmt.Errorf("failed to watch the jobs: %w", err)
 		}
 		select {
 		case <-tick.C:

@@ -88,7 +88,10 @@ func (r *capacity) bestFitGPUs(t *Task) uint64 {
 	for range t.GPUs {
 		best := -1
 		for g, left := range r.gpus {
-			if chosen>>g&1 == 0 && left >= int16(t.Share) && (best < 0 || left < r.gpus[best]) {
+			if chosen>>g&1 != 0 || left < int16(t.Share) {
+				continue
+			}
+			if best < 0 || left < r.gpus[best] {
 				best = g
 			}
 		}
@@ -99,8 +102,11 @@ func (r *capacity) bestFitGPUs(t *Task) uint64 {
 
 // valid reports whether the machine and GPUs in s exist and have room for t.
 func (c *cluster) valid(s placement, t *Task) bool {
-	if s.machine < 0 || s.machine >= len(c.capacities) || !c.fits(s.machine, t) || bits.OnesCount64(s.gpus) != t.GPUs ||
-		bits.Len64(s.gpus) > len(c.capacities[s.machine].gpus) {
+	machineExists := s.machine >= 0 && s.machine < len(c.capacities)
+	if !machineExists || !c.fits(s.machine, t) {
+		return false
+	}
+	if bits.OnesCount64(s.gpus) != t.GPUs || bits.Len64(s.gpus) > len(c.capacities[s.machine].gpus) {
 		return false
 	}
 	for rest := s.gpus; rest != 0; rest &= rest - 1 {

@@ -52,7 +52,8 @@ func compact(ctx context.Context, t *Trace, build builder, seed uint64, guess in
 		default:
 			low = n
 		}
-		if high > 0 && (low > 0 || high == 1) {
+		hasLowerBound := low > 0 || high == 1
+		if high > 0 && hasLowerBound {
 			break
 		}
 		if low >= len(nodes) {

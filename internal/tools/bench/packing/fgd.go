@@ -130,11 +130,15 @@ func (f *fgd) place(_ int, t *Task) (placement, bool) {
 		if g.version != f.cluster.capacities[i].changes+1 {
 			*g = f.descend(i, t)
 		}
+		if !g.fits {
+			continue
+		}
+		if best >= 0 && g.score < cache[best].score {
+			continue
+		}
 		switch {
-		case !g.fits:
 		case best < 0 || g.score > cache[best].score:
 			best, ties = i, 1
-		case g.score < cache[best].score:
 		case f.rng == nil:
 			if g.full > cache[best].full {
 				best = i

@@ -95,7 +95,10 @@ type departures []departure
 
 func (d departures) Len() int { return len(d) }
 func (d departures) Less(i, j int) bool {
-	return d[i].end < d[j].end || (d[i].end == d[j].end && d[i].arrival < d[j].arrival)
+	if d[i].end != d[j].end {
+		return d[i].end < d[j].end
+	}
+	return d[i].arrival < d[j].arrival
 }
 func (d departures) Swap(i, j int) { d[i], d[j] = d[j], d[i] }
 

@@ -163,10 +163,10 @@ func (t *Trace) readTask(r row) error {
 	if share > wholeGPU {
 		return fmt.Errorf("gpu_milli is %d, which is more than one GPU", share)
 	}
-	if gpus > 0 && (share == 0 || gpus > 1) {
-		share = wholeGPU // multi-GPU tasks always use whole GPUs
-	}
 	if gpus > 0 {
+		if share == 0 || gpus > 1 {
+			share = wholeGPU // multi-GPU tasks always use whole GPUs
+		}
 		k.GPUs, k.Share = int(gpus), int(share)
 		k.Models = strings.FieldsFunc(r.text("gpu_spec"), func(c rune) bool { return c == '|' || c == ' ' })
 	}

@@ -68,15 +68,16 @@ func Run(ctx context.Context, cfg Config) (*result.Result, error) {
 		}
 	}
 	for _, w := range b.workloads() {
-		switch {
-		case !strings.Contains(w.name, cfg.Only):
-		case w.peers[0] == b.coreDNS && !b.cube.dns.IsValid():
+		if !strings.Contains(w.name, cfg.Only) {
+			continue
+		}
+		if w.peers[0] == b.coreDNS && !b.cube.dns.IsValid() {
 			r.Note("DNS was not measured, because service names need root and nftables.")
-		default:
-			cfg.Progress("%s", w.name)
-			if err := b.compare(ctx, w, r); err != nil {
-				return nil, fmt.Errorf("%s: %w", w.name, b.explain(err))
-			}
+			continue
+		}
+		cfg.Progress("%s", w.name)
+		if err := b.compare(ctx, w, r); err != nil {
+			return nil, fmt.Errorf("%s: %w", w.name, b.explain(err))
 		}
 	}
 	r.Note("All times are CPU times of the proxy or server only. Times and ratios are medians across all rounds.")
