@@ -273,8 +273,8 @@ func (b *bench) list(d driver.Driver) []driver.Instance {
 	return l
 }
 
-// only asserts that the driver has exactly one instance and returns it.
-func (b *bench) only(d driver.Driver) driver.Instance {
+// onlyInstance asserts that the driver has exactly one instance and returns it.
+func (b *bench) onlyInstance(d driver.Driver) driver.Instance {
 	b.Helper()
 	l := b.list(d)
 	if len(l) != 1 {

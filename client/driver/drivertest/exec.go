@@ -47,7 +47,7 @@ func execTellsCodeAndOutput(b *bench) {
 		Command: b.h.Command(Program{Lines: 2, Ends: true, ExitCode: 4})}); code != 4 || err != nil {
 		b.Errorf("Exec without streams = %d, %v", code, err)
 	}
-	if i := b.only(d); !i.Running || i.Handle != h {
+	if i := b.onlyInstance(d); !i.Running || i.Handle != h {
 		b.Errorf("List after Exec = %+v, want %+v running", i, h)
 	}
 }
@@ -135,7 +135,7 @@ func execOfNothing(b *bench) {
 		}
 		b.Logf("got error: %v", err)
 	}
-	if i := b.only(d); !i.Running || i.Handle != h {
+	if i := b.onlyInstance(d); !i.Running || i.Handle != h {
 		b.Errorf("List after Exec = %+v, want %+v running", i, h)
 	}
 }
@@ -153,7 +153,7 @@ func execInTheEnded(b *bench) {
 		b.Logf("got error: %v", err)
 	}
 	refused("has exited")
-	if i := b.only(d); i.Running {
+	if i := b.onlyInstance(d); i.Running {
 		b.Errorf("List after Exec = %+v", i)
 	}
 	b.remove(d, h)
@@ -191,7 +191,7 @@ func execEndsWithItsContext(b *bench) {
 		stop()
 		typing.Close()
 	}
-	if i := b.only(d); !i.Running || i.Handle != h {
+	if i := b.onlyInstance(d); !i.Running || i.Handle != h {
 		b.Errorf("List after Exec = %+v, want %+v running", i, h)
 	}
 }

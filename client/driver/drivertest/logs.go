@@ -66,7 +66,7 @@ func logs(b *bench) {
 	d := b.driver()
 	e := b.watch(d)
 	h, _ := b.start(d, b.config(Program{Lines: 20, Ends: true}))
-	e.of(h)
+	e.awaitExit(h)
 	id := h.Key.Allocation
 	for _, c := range []struct {
 		request api.LogRequest
@@ -124,14 +124,14 @@ func logsOfFormerRuns(b *bench) {
 	e := b.watch(d)
 	first := b.config(Program{Lines: 3, Ends: true, ExitCode: 1})
 	h, _ := b.start(d, first)
-	e.of(h)
+	e.awaitExit(h)
 	b.remove(d, h)
 	id := h.Key.Allocation
 	if got, want := b.output(d, id, api.LogRequest{Stream: "stdout", Tail: -1}), lines("out", 1, 3); got != want {
 		b.Errorf("output after Remove = %q, want %q", got, want)
 	}
 	second, _ := b.start(d, b.next(first, Program{Lines: 2, Ends: true}))
-	e.of(second)
+	e.awaitExit(second)
 	if got, want := b.output(d, id, api.LogRequest{Stream: "stdout", Tail: -1}),
 		lines("out", 1, 3)+lines("out", 1, 2); got != want {
 		b.Errorf("the output of both runs is %q, want %q", got, want)
@@ -150,7 +150,7 @@ func logTimestamps(b *bench) {
 	begin := time.Now().Truncate(time.Millisecond)
 	first := b.config(Program{Lines: 3, Ends: true, ExitCode: 1})
 	h, _ := b.start(d, first)
-	e.of(h)
+	e.awaitExit(h)
 	b.remove(d, h)
 	id := h.Key.Allocation
 	between := time.Now().Truncate(time.Millisecond).Add(time.Millisecond)
@@ -159,7 +159,7 @@ func logTimestamps(b *bench) {
 		runtime.Gosched()
 	}
 	second, _ := b.start(d, b.next(first, Program{Lines: 2, Ends: true}))
-	e.of(second)
+	e.awaitExit(second)
 	for _, c := range []struct {
 		request api.LogRequest
 		want    string
@@ -199,7 +199,7 @@ func surrounding(b *bench) {
 	c.Env["GREETING"] = "hello\tworld = 1"
 	c.WorkDir = "/tmp"
 	h, _ := b.start(d, c)
-	e.of(h)
+	e.awaitExit(h)
 	var got struct {
 		Args []string
 		Env  map[string]string
@@ -254,7 +254,7 @@ func outOfMemory(b *bench) {
 	// Wait until the program is running, because Docker can't detect an OOM kill during container startup.
 	b.awaitOutput(d, h.Key.Allocation, "out 1\n")
 	b.stop(d, h, "SIGUSR1", testTimeout)
-	if x := e.of(h); !x.OOM || x.NodeRanOut {
+	if x := e.awaitExit(h); !x.OOM || x.NodeRanOut {
 		b.Errorf("exit = %+v, want an OOM kill", x)
 	}
 }
@@ -286,7 +286,7 @@ func usageOfTheEnded(b *bench) {
 	d := b.driver()
 	e := b.watch(d)
 	h, _ := b.start(d, b.config(Program{Ends: true}))
-	e.of(h)
+	e.awaitExit(h)
 	for _, when := range []string{"after Stop", "after Remove"} {
 		if u, err := d.Usage(b.ctx, h); api.CodeOf(err) != api.CodeConflict {
 			b.Errorf("Usage %s = %+v, %v, want %s", when, u, err, api.CodeConflict)

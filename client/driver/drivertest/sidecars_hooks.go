@@ -47,11 +47,11 @@ func sidecarsAreInstances(b *bench) {
 		b.Errorf("unexpected output from the main instance: %q", out)
 	}
 	b.stop(d, h, "SIGTERM", testTimeout)
-	if x := ends.of(h); x.FinishedAt.IsZero() {
+	if x := ends.awaitExit(h); x.FinishedAt.IsZero() {
 		b.Errorf("unexpected sidecar exit: %+v", x)
 	}
 	b.remove(d, h)
-	if i := b.only(d); i.Handle != main || !i.Running {
+	if i := b.onlyInstance(d); i.Handle != main || !i.Running {
 		b.Errorf("List after the sidecar exited = %+v, want %+v running", i, main)
 	}
 	if out := b.output(d, c.Key.Allocation, api.LogRequest{Stream: "stdout", Tail: -1,
@@ -83,7 +83,7 @@ func sidecarNeedsRunningMain(b *bench) {
 		b.Errorf("starting a sidecar of a stopped instance returned %v, want a temporary StartError", err)
 	}
 	b.Logf("got error: %v", err)
-	if i := b.only(d); i.Handle != main {
+	if i := b.onlyInstance(d); i.Handle != main {
 		b.Errorf("unexpected instances: %+v", i)
 	}
 	hook := b.part(c, "migrate", driver.Handle{}, Program{}) // A hook that has its own network can still start.

@@ -42,7 +42,7 @@ func startRuns(b *bench) {
 	if at.Before(before.Add(-time.Second)) || at.After(time.Now().Add(time.Second)) {
 		b.Errorf("start time = %v, want between %v and now", at, before)
 	}
-	i := b.only(d)
+	i := b.onlyInstance(d)
 	running := i.Running && i.Exit == nil
 	if i.Handle != h || !hasLabelsOf(i, c) || !running {
 		b.Errorf("List = %+v; want %+v of %s/%s version %d, running", i, h, c.Job, c.Task, c.Version)
@@ -63,7 +63,7 @@ func startAdopts(b *bench) {
 	if again != h || !atAgain.Equal(at) {
 		b.Errorf("second Start = %+v, %v, want %+v, %v", again, atAgain, h, at)
 	}
-	if i := b.only(d); i.Handle != h {
+	if i := b.onlyInstance(d); i.Handle != h {
 		b.Errorf("List = %+v, want %+v", i, h)
 	}
 }
@@ -85,7 +85,7 @@ func startsAtTheSameTime(b *bench) {
 			b.Errorf("concurrent starts returned %+v and %+v", handles[0], h)
 		}
 	}
-	b.only(d)
+	b.onlyInstance(d)
 }
 
 func startReplaces(b *bench) {
@@ -97,7 +97,7 @@ func startReplaces(b *bench) {
 	if again == h {
 		b.Errorf("a version 1 instance was adopted for version 2: %+v", h)
 	}
-	if i := b.only(d); i.Handle != again || i.Version != 2 || !i.Running {
+	if i := b.onlyInstance(d); i.Handle != again || i.Version != 2 || !i.Running {
 		b.Errorf("List = %+v; want %+v of version 2, running", i, again)
 	}
 }
@@ -145,7 +145,7 @@ func oneThatHangs(b *bench) {
 	h, _ := b.start(d, other)
 	b.stop(d, h, "SIGTERM", testTimeout)
 	b.remove(d, h)
-	if i := b.only(d); i.Handle != slow || !i.Running {
+	if i := b.onlyInstance(d); i.Handle != slow || !i.Running {
 		b.Errorf("List = %+v, want %+v still running", i, slow)
 	}
 	cancel()

@@ -48,8 +48,8 @@ func (e *ends) ended(h driver.Handle, x driver.Exit) {
 	e.changed = make(chan struct{})
 }
 
-// of waits for the given instance to exit and returns its exit status.
-func (e *ends) of(h driver.Handle) driver.Exit {
+// awaitExit waits for the given instance to exit and returns its exit status.
+func (e *ends) awaitExit(h driver.Handle) driver.Exit {
 	e.b.Helper()
 	for {
 		e.mu.Lock()
@@ -82,14 +82,14 @@ func stopAsks(b *bench) {
 	if killed, err := d.Stop(b.ctx, h, "SIGTERM", 10*testTimeout); killed || err != nil {
 		b.Fatalf("Stop = %v, %v; want no kill", killed, err)
 	}
-	x := e.of(h)
+	x := e.awaitExit(h)
 	if !exitedWith(x, 7) {
 		b.Errorf("exit after SIGTERM = %+v, want code 7 and no signal", x)
 	}
 	if x.FinishedAt.Before(at) || x.FinishedAt.After(time.Now().Add(time.Second)) {
 		b.Errorf("exit time = %v, want between %v and now", x.FinishedAt, at)
 	}
-	if i := b.only(d); i.Running || i.Exit == nil || i.Exit.Code != 7 {
+	if i := b.onlyInstance(d); i.Running || i.Exit == nil || i.Exit.Code != 7 {
 		b.Errorf("List = %+v, want exit code 7", i)
 	}
 }
@@ -112,7 +112,7 @@ func stopKills(b *bench) {
 	if took := time.Since(before); took < timeout {
 		b.Errorf("killed after %v, want %v", took, timeout)
 	}
-	if x := e.of(h); x.Signal != int(syscall.SIGKILL) || x.OOM {
+	if x := e.awaitExit(h); x.Signal != int(syscall.SIGKILL) || x.OOM {
 		b.Errorf("exit = %+v; want signal 9", x)
 	}
 }
@@ -126,7 +126,7 @@ func stopEndsWithItsContext(b *bench) {
 	if _, err := d.Stop(ctx, h, "SIGTERM", 10*testTimeout); !errors.Is(err, context.DeadlineExceeded) {
 		b.Errorf("Stop with an expired context returned %v", err)
 	}
-	if i := b.only(d); !i.Running {
+	if i := b.onlyInstance(d); !i.Running {
 		b.Errorf("List = %+v, want the instance to keep running until the kill timeout", i)
 	}
 }
@@ -150,8 +150,8 @@ func listFilters(b *bench) {
 	node := b.driverOf(driver.Owner{ClusterID: b.owner.ClusterID + "2", NodeID: b.owner.NodeID})
 	ofMine, ofCluster, ofNode := b.watch(mine), b.watch(cluster), b.watch(node)
 	h, _ := b.start(mine, b.config(Program{Ends: true, ExitCode: 1}))
-	ofMine.of(h)
-	b.only(mine)
+	ofMine.awaitExit(h)
+	b.onlyInstance(mine)
 	for _, d := range []driver.Driver{cluster, node} {
 		if l := b.list(d); len(l) != 0 {
 			b.Errorf("List for another owner = %+v, want none", l)
@@ -171,13 +171,13 @@ func watchReports(b *bench) {
 	zero, _ := b.start(d, b.config(Program{Ends: true}))
 	killed, _ := b.start(d, b.config(Program{}))
 	b.stop(d, killed, "SIGKILL", time.Second)
-	if x := e.of(three); !exitedWith(x, 3) || x.FinishedAt.Before(before) {
+	if x := e.awaitExit(three); !exitedWith(x, 3) || x.FinishedAt.Before(before) {
 		b.Errorf("exit = %+v, want code 3", x)
 	}
-	if x := e.of(zero); !exitedWith(x, 0) {
+	if x := e.awaitExit(zero); !exitedWith(x, 0) {
 		b.Errorf("exit = %+v, want code 0", x)
 	}
-	if x := e.of(killed); x.Signal != int(syscall.SIGKILL) || x.OOM {
+	if x := e.awaitExit(killed); x.Signal != int(syscall.SIGKILL) || x.OOM {
 		b.Errorf("exit = %+v, want SIGKILL", x)
 	}
 }
@@ -186,12 +186,12 @@ func watchReportsThePast(b *bench) {
 	d := b.driver()
 	e, end := b.watchUntil(d)
 	h, _ := b.start(d, b.config(Program{Ends: true, ExitCode: 5}))
-	e.of(h)
+	e.awaitExit(h)
 	end()
-	if x := b.watch(d).of(h); x.Code != 5 {
+	if x := b.watch(d).awaitExit(h); x.Code != 5 {
 		b.Errorf("past exit = %+v, want code 5", x)
 	}
-	if x := b.watch(b.driver()).of(h); x.Code != 5 {
+	if x := b.watch(b.driver()).awaitExit(h); x.Code != 5 {
 		b.Errorf("exit after an agent restart = %+v, want code 5", x)
 	}
 }
@@ -205,7 +205,7 @@ func reattach(b *bench) {
 		b.Fatalf("close: %v", err)
 	}
 	d := b.driver()
-	if i := b.only(d); i.Handle != h || !i.Running || !i.StartedAt.Equal(at) {
+	if i := b.onlyInstance(d); i.Handle != h || !i.Running || !i.StartedAt.Equal(at) {
 		b.Errorf("List after an agent restart = %+v, want %+v running since %v", i, h, at)
 	}
 	if again, atAgain := b.start(d, c); again != h || !atAgain.Equal(at) {
@@ -224,7 +224,7 @@ func reattach(b *bench) {
 		b.Fatal(err)
 	}
 	b.stop(d, kept, "SIGTERM", 10*testTimeout)
-	if x := e.of(h); x.Code != 4 {
+	if x := e.awaitExit(h); x.Code != 4 {
 		b.Errorf("exit = %+v, want code 4", x)
 	}
 }

@@ -140,7 +140,7 @@ func (i *isolation) Prepare(ctx context.Context, dir string, c *driver.Config, s
 		return fmt.Errorf("the %s driver chooses the user itself: remove user", i.Name())
 	}
 	home := filepath.Join(dir, homeName)
-	user, err := i.users.of(c)
+	user, err := i.users.reserveFor(c)
 	if err != nil {
 		return retryable(err)
 	}

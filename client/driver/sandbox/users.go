@@ -45,8 +45,8 @@ func hashID(text string) int {
 
 func isSandboxID(id uint32) bool { return id >= firstID && id < firstID+idCount }
 
-// of reserves the user of an instance.
-func (u sandboxUsers) of(c *driver.Config) (sandboxUser, error) {
+// reserveFor reserves the user of an instance.
+func (u sandboxUsers) reserveFor(c *driver.Config) (sandboxUser, error) {
 	uid, err := u.reserve(cmp.Or(c.CallerTask(), c.Job))
 	if err != nil {
 		return sandboxUser{}, fmt.Errorf("failed to reserve a user ID: %w", err)

@@ -22,16 +22,16 @@ func newQueryReader(r dns.Reader) dns.Reader { return queryReader{r} }
 
 func (r queryReader) ReadTCP(conn net.Conn, timeout time.Duration) ([]byte, error) {
 	query, err := r.Reader.ReadTCP(&lengthCheckedConn{Conn: conn}, timeout)
-	return screen(query), err
+	return cutUnlessPlain(query), err
 }
 
 func (r queryReader) ReadUDP(conn *net.UDPConn, timeout time.Duration) ([]byte, *dns.SessionUDP, error) {
 	query, session, err := r.Reader.ReadUDP(conn, timeout)
-	return screen(query), session, err
+	return cutUnlessPlain(query), session, err
 }
 
-// screen cuts a query down to its header unless it is plain. The server then answers with a format error.
-func screen(query []byte) []byte {
+// cutUnlessPlain cuts a query down to its header unless it is plain. The server then answers with a format error.
+func cutUnlessPlain(query []byte) []byte {
 	if len(query) <= headerSize || isPlain(query) {
 		return query
 	}

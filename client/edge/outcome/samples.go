@@ -92,7 +92,7 @@ type sample struct {
 }
 
 func (s *samples) add(q Request, now time.Time) {
-	v, at := s.of(q.Version), now.Sub(s.start)
+	v, at := s.ensureVersion(q.Version), now.Sub(s.start)
 	if second := at / time.Second; second > v.second {
 		v.second = second
 		clear(v.taken[:])
@@ -104,8 +104,8 @@ func (s *samples) add(q Request, now time.Time) {
 	}
 }
 
-// of finds or adds a version. It replaces the one that has had no request for the longest time.
-func (s *samples) of(version uint64) *versionSamples {
+// ensureVersion finds or adds a version. It replaces the one that has had no request for the longest time.
+func (s *samples) ensureVersion(version uint64) *versionSamples {
 	for _, v := range s.versions {
 		if v.version == version {
 			return v

@@ -88,7 +88,7 @@ func (l *Lookups) Failed(client netip.Addr, name string) {
 			q.failures[name]++
 			if q.failures[name] == 1 {
 				namesOf := l.NamesOf(client)
-				time.AfterFunc(nextQueryWait, func() { l.judge(q, caller, namesOf, name) })
+				time.AfterFunc(nextQueryWait, func() { l.countUnlessSearchStep(q, caller, namesOf, name) })
 			}
 		}
 	case !strings.Contains(name, ".") && name != "localhost":
@@ -96,7 +96,7 @@ func (l *Lookups) Failed(client netip.Addr, name string) {
 	}
 }
 
-func (l *Lookups) judge(q *queries, caller api.SlotName, namesOf, name string) {
+func (l *Lookups) countUnlessSearchStep(q *queries, caller api.SlotName, namesOf, name string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	n := q.failures[name]

@@ -41,7 +41,7 @@ func (c *connection) start(open func(*connection) error) {
 		c.cleanUp()
 		return
 	}
-	c.when(c.aborted, c.reset)
+	c.onDone(c.aborted, c.reset)
 	// Relay on fresh goroutines to save memory, since dialing has grown this goroutine's stack.
 	c.proxy.running.Go(func() { c.relay(c.instance, c.client) })
 	c.proxy.running.Go(func() { c.relay(c.client, c.instance) })
@@ -86,7 +86,7 @@ func (c *connection) dial(t target) error {
 		result = api.OutcomeUnreachable
 		c.instance, err = b.Dial(c.aborted)
 		if err == nil && port.CloseUnhealthy {
-			c.when(b.Unhealthy(), c.reset)
+			c.onDone(b.Unhealthy(), c.reset)
 		}
 		return err
 	})
@@ -101,14 +101,14 @@ func (c *connection) dial(t target) error {
 		return err
 	}
 	c.cleanups = append(c.cleanups, backend.Release)
-	c.when(backend.Doubted(), c.probeInstance)
-	c.when(backend.GivenUp(), c.reset)
-	c.when(revoked, c.reset)
+	c.onDone(backend.Doubted(), c.probeInstance)
+	c.onDone(backend.GivenUp(), c.reset)
+	c.onDone(revoked, c.reset)
 	return revoked.Err()
 }
 
-// when arranges for f to be called if the given event occurs while the connection is open.
-func (c *connection) when(event context.Context, f func()) {
+// onDone arranges for f to be called if the given event occurs while the connection is open.
+func (c *connection) onDone(event context.Context, f func()) {
 	stop := context.AfterFunc(event, f)
 	c.cleanups = append(c.cleanups, func() { stop() })
 }

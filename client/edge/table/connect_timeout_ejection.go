@@ -29,7 +29,7 @@ func (b *Backend) Dial(ctx context.Context) (*net.TCPConn, error) {
 	conn, err := dialerWith(options, b.connectTimeout()).DialContext(ctx, "tcp", b.Addr.String())
 	if err != nil {
 		if kind := b.shortageOf(err); kind != "" {
-			b.relieve(kind)
+			b.handleShortage(kind)
 		} else if ctx.Err() == nil {
 			b.Eject()
 		}

@@ -31,7 +31,7 @@ func newLookupLimits() *lookupLimits {
 	return &lookupLimits{callers: callers, node: rate.NewLimiter(nodeNameRate, nodeNameBurst)}
 }
 
-func (l *lookupLimits) of(caller netip.Addr) *rate.Limiter {
+func (l *lookupLimits) limiterOf(caller netip.Addr) *rate.Limiter {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	limiter, ok := l.callers.Get(caller)
@@ -46,7 +46,7 @@ func (l *lookupLimits) of(caller netip.Addr) *rate.Limiter {
 // the rate limits, and fails immediately if the wait would exceed the deadline of ctx.
 func (t *Table) LookupFor(ctx context.Context, caller netip.Addr, name string) (*Service, error) {
 	if caller.IsValid() && !t.Known(name) {
-		if err := t.limits.of(caller).Wait(ctx); err != nil {
+		if err := t.limits.limiterOf(caller).Wait(ctx); err != nil {
 			return nil, err
 		}
 		if err := t.limits.node.Wait(ctx); err != nil {

@@ -28,9 +28,9 @@ func (b *Backend) hasSourceAddress() bool {
 	return !errors.Is(err, syscall.EADDRNOTAVAIL)
 }
 
-// relieve records a shortage. If ports have run out, it lets the kernel reuse those of closed connections after a
-// second instead of a minute. No socket option does that, and binding the ports would take them from other programs.
-func (b *Backend) relieve(kind shortage.Kind) {
+// handleShortage records a shortage. If ports have run out, it lets the kernel reuse those of closed connections after
+// a second instead of a minute. No socket option does that, and binding the ports would take them from other programs.
+func (b *Backend) handleShortage(kind shortage.Kind) {
 	b.service.shortages.Record(kind)
 	const setting, kernelDefault = "/proc/sys/net/ipv4/tcp_tw_reuse", "2\n"
 	if value, _ := os.ReadFile(setting); kind == shortage.Ports && string(value) == kernelDefault {

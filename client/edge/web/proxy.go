@@ -68,7 +68,7 @@ func New(config Config) *Proxy {
 	p := &Proxy{config: config, log: &limitedLog{logger: config.Logger}}
 	p.stopping, p.stop = context.WithCancel(context.Background())
 	p.clients = &clientConns{budget: config.Budget, log: p.log, trusts: p.trusts, all: map[*clientConn]bool{}}
-	p.rates.limit = p.affordable(maxRateBuckets, rateBucketBytes)
+	p.rates.limit = p.affordableEntries(maxRateBuckets, rateBucketBytes)
 	p.fallback.load = sync.OnceValues(newFallbackCertificate)
 	p.traffic.reset()
 	p.tls = &tls.Config{
@@ -93,8 +93,8 @@ func New(config Config) *Proxy {
 	return p
 }
 
-// affordable returns how many entries a table that visitors fill may have, given the most that it needs.
-func (p *Proxy) affordable(entries int, entryBytes int64) int {
+// affordableEntries returns how many entries a table that visitors fill may have, given the most that it needs.
+func (p *Proxy) affordableEntries(entries int, entryBytes int64) int {
 	return min(entries, int(p.config.Budget.Limit()/16/entryBytes))
 }
 

@@ -47,7 +47,7 @@ func (p *Proxy) currentRoutes() *routeIndex {
 	defer p.indexing.Unlock()
 	index := cmp.Or(p.routes.Load(), &routeIndex{})
 	if ingress := p.config.Table.Ingress(); index.source != ingress {
-		index = newRouteIndex(ingress, index, p.affordable(maxLoggedRequests, loggedRequestBytes))
+		index = newRouteIndex(ingress, index, p.affordableEntries(maxLoggedRequests, loggedRequestBytes))
 		p.routes.Store(index)
 	}
 	return index

@@ -31,7 +31,7 @@ func Run(ctx context.Context) {
 	for signal.Pause(ctx, interval) {
 		metrics.Read(samples)
 		allocated := samples[0].Value.Uint64()
-		if pays(allocated-previous, allocated-trimmed, samples[1].Value.Uint64()) {
+		if worthTrimming(allocated-previous, allocated-trimmed, samples[1].Value.Uint64()) {
 			debug.FreeOSMemory()
 			trimmed = allocated
 		}
@@ -39,8 +39,8 @@ func Run(ctx context.Context) {
 	}
 }
 
-// pays reports whether a trim is worth its cost. recent and sinceTrim are the bytes allocated in the latest interval
-// and since the latest trim. scannable is the number of bytes that a collection scans.
-func pays(recent, sinceTrim, scannable uint64) bool {
+// worthTrimming reports whether a trim is worth its cost. recent and sinceTrim are the bytes allocated in the latest
+// interval and since the latest trim. scannable is the number of bytes that a collection scans.
+func worthTrimming(recent, sinceTrim, scannable uint64) bool {
 	return recent <= busyBytes && scannable <= maxScannable && sinceTrim >= max(minGarbage, scannable/2)
 }

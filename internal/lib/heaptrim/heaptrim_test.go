@@ -15,7 +15,7 @@ func TestPays(t *testing.T) {
 		"little for its size": {mib, mib, 10 * mib, false},
 		"large server":        {mib, 5000 * mib, 500 * mib, false},
 	} {
-		if got := pays(c.recent, c.sinceTrim, c.scannable); got != c.want {
+		if got := worthTrimming(c.recent, c.sinceTrim, c.scannable); got != c.want {
 			t.Errorf("%s: got %v", name, got)
 		}
 	}
