@@ -69,7 +69,8 @@ func (s *Service) WriteFiles(ctx context.Context) error {
 				continue
 			}
 		}
-		if err != nil && !failing && !errors.Is(err, errAuditBehind) {
+		writeFailed := err != nil && !errors.Is(err, errAuditBehind)
+		if writeFailed && !failing {
 			s.logger.Error("failed to write the audit log: exec, secret reads and snapshots will be refused",
 				"error", err)
 			failing = true
@@ -114,13 +115,17 @@ func (s *Service) fetchAuditLines(ctx context.Context, written uint64, tail fsm.
 			continue
 		}
 		last, ok := api.ParseAuditLine((*lines)[len(*lines)-1])
+		if !ok {
+			continue
+		}
 		found := fsm.AuditTail{Head: last.Head(), Lines: *lines}
-		if ok && found.Start() >= after && found.Start() < oldest.Start() {
+		if found.Start() >= after && found.Start() < oldest.Start() {
 			oldest = found
 		}
 	}
 	if oldest.Start() > after {
-		if ctx.Err() != nil || (!allAnswered && !impatient) {
+		maySkip := allAnswered || impatient
+		if ctx.Err() != nil || !maySkip {
 			return errAuditBehind
 		}
 		s.logger.Error("failed to fetch missing audit entries", "first", after+1, "last", oldest.Start())

@@ -38,7 +38,8 @@ func (s *Service) AuditEntries(ctx context.Context, q api.AuditQuery) (*api.Audi
 				incomplete)}
 		}
 	}
-	if q.After == nil && (q.Result == "" || q.Result == api.AuditDenied) {
+	wantsDenied := q.Result == "" || q.Result == api.AuditDenied
+	if q.After == nil && wantsDenied {
 		s.addRefusals(ctx, page, q)
 	}
 	return page, nil

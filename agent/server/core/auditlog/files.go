@@ -163,11 +163,12 @@ func (w *Writer) write(file uint64, lines []string, next uint64) error {
 func (w *Writer) reserve(f *os.File, complete bool) {
 	const step = 1 << 20
 	info, err := f.Stat()
-	switch {
-	case err != nil:
-	case complete:
+	if err != nil {
+		return
+	}
+	if complete {
 		_ = f.Truncate(info.Size())
-	default:
+	} else {
 		_ = diskspace.Reserve(f, (info.Size()/step+2)*step)
 	}
 }

@@ -86,7 +86,9 @@ func (l Layout) LinesAfter(after uint64, maxBytes int) (out []string, err error)
 			if !ok || e.Seq <= after {
 				continue
 			}
-			if len(out) > 0 && (maxBytes <= 0 || e.Seq != last.Seq+1 || e.Prev != last.Hash) {
+			consecutive := e.Seq == last.Seq+1 && e.Prev == last.Hash
+			endsRun := maxBytes <= 0 || !consecutive
+			if len(out) > 0 && endsRun {
 				break
 			}
 			out = append(out, line)

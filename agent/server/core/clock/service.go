@@ -147,8 +147,11 @@ func (s *Service) copyTime(ctx context.Context, leader string, jumped func()) (o
 // it, and sets the state's time back if that is ahead.
 func (s *Service) ConfirmTime(ctx context.Context) error {
 	snapshot := s.replica.Snapshot()
-	if snapshot.Trust() == nil || (s.confirmed.Load() && !s.stateAhead()) {
-		s.confirmed.Store(true) // A new cluster has nothing to lose.
+	if snapshot.Trust() == nil { // A new cluster has nothing to lose.
+		s.confirmed.Store(true)
+		return nil
+	}
+	if s.confirmed.Load() && !s.stateAhead() {
 		return nil
 	}
 	r := s.readVoters(ctx)

@@ -82,13 +82,21 @@ func sizeOf(list []model.AllocationStatus) (statuses, bytes int) {
 func leavesRotation(snapshot *fsm.Snapshot, node string, statuses []model.AllocationStatus) bool {
 	return slices.ContainsFunc(statuses, func(s model.AllocationStatus) bool {
 		starting := s.Restarts == 0 && s.FinishedAt == 0 && s.Health == api.HealthUnknown
-		if !s.Phase.Terminal() && s.Routing != model.RoutingStandby && (starting || s.Health == api.HealthHealthy) {
+		active := !s.Phase.Terminal() && s.Routing != model.RoutingStandby
+		healthyOrStarting := starting || s.Health == api.HealthHealthy
+		if active && healthyOrStarting {
 			return false
 		}
 		row, ok := snapshot.Row(s.ID)
+		if !ok || row.Node != node {
+			return false
+		}
+		if s.Seq <= row.Seq {
+			return false
+		}
 		state, listed := row.EndpointState()
-		return ok && row.Node == node && s.Seq > row.Seq && ((listed && state != model.EndpointUnhealthy) ||
-			row.Early())
+		inRotation := listed && state != model.EndpointUnhealthy
+		return inRotation || row.Early()
 	})
 }
 
@@ -182,7 +190,8 @@ func (b *batcher[In, Out]) take() (batch []*request[In, Out], full bool) {
 		more, size := b.size(r.in)
 		statuses += more
 		bytes += size
-		if n > 0 && (statuses > batchStatuses || bytes > batchBytes) {
+		overLimit := statuses > batchStatuses || bytes > batchBytes
+		if n > 0 && overLimit {
 			break
 		}
 		n++

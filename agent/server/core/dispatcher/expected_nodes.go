@@ -32,11 +32,16 @@ func newExpectedNodes(snapshot *fsm.Snapshot) expectedNodes {
 	return e
 }
 
-// expects reports whether a new leader has yet to hear of a node that is probably connected, or about to be.
+// expects reports whether a new leader still waits for a node that is probably connected, or about to be.
 func (s *Service) expects(l *replica.Leadership, id string) bool {
 	e, n := s.expected.Get(l), s.replica.Snapshot().Node(id)
-	return time.Since(e.since) < reconnectWait && e.ids[id] && n != nil && n.Status == api.NodeReady &&
-		s.Directory(l).Contact(id, time.Now()).LastSeen.IsZero()
+	if time.Since(e.since) >= reconnectWait || !e.ids[id] {
+		return false
+	}
+	if n == nil || n.Status != api.NodeReady {
+		return false
+	}
+	return s.Directory(l).Contact(id, time.Now()).LastSeen.IsZero()
 }
 
 // AwaitNode waits until a new leader knows whether a node is connected. At other times, it returns at once.

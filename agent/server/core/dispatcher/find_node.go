@@ -21,7 +21,10 @@ func (s *Service) FindNode(snapshot *fsm.Snapshot, text string) (*api.Node, erro
 func (s *Service) FindNodeToRemove(snapshot *fsm.Snapshot, text string, force bool) (*api.Node, error) {
 	return matchNode(snapshot, text, func(named []*api.Node) []*api.Node {
 		current := s.CurrentNodes(named)
-		if force || len(current) == len(named) || current[0].Status == api.NodeDown {
+		if force {
+			return named
+		}
+		if len(current) == len(named) || current[0].Status == api.NodeDown {
 			return named
 		}
 		return slices.DeleteFunc(named, func(n *api.Node) bool { return slices.Contains(current, n) })
@@ -41,9 +44,10 @@ func matchNode(snapshot *fsm.Snapshot, text string, choose func([]*api.Node) []*
 		}
 	}
 	const shortID = 8
+	mayBeID := len(text) >= shortID
+	hasOtherName := func(n *api.Node) bool { return n.Name != text }
 	switch {
-	case len(found) > 0 && len(text) >= shortID && slices.ContainsFunc(snapshot.FindNodes(text),
-		func(n *api.Node) bool { return n.Name != text }):
+	case len(found) > 0 && mayBeID && slices.ContainsFunc(snapshot.FindNodes(text), hasOtherName):
 		// Nodes choose their own names, so a malicious node could name itself after another node's ID to receive that
 		// node's volume.
 		return nil, api.Errorf(api.CodeAmbiguous, "%q matches both a node name and a node ID: use a full ID", text)

@@ -62,8 +62,11 @@ func checkAddress(snapshot *fsm.Snapshot, servers []string, moved *movedNodes, n
 	member := snapshot.MemberKey(n.ID)
 	for _, other := range snapshot.NodesAt(address) {
 		reinstalled := member != nil && member.Name == other.Name
-		// Agents on one machine share both addresses.
-		if other.SourceAddress != n.SourceAddress && !reinstalled && !moved.has(other) {
+		sameMachine := other.SourceAddress == n.SourceAddress // Agents on one machine share both addresses.
+		if sameMachine || reinstalled {
+			continue
+		}
+		if !moved.has(other) {
 			return refuse("it belongs to node " + other.Name + " until that node moves or is removed")
 		}
 	}

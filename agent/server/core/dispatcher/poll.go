@@ -148,8 +148,13 @@ func awaitPoll(ctx context.Context, deadline time.Time, allocations, node, elect
 // mustRegister reports whether a node must register before it can receive assignments.
 func mustRegister(snapshot *fsm.Snapshot, r *rpc.PollRequest) bool {
 	node := snapshot.Node(r.Node)
-	return node == nil || node.Incarnation != r.Incarnation || node.Status == api.NodeDown ||
-		r.Epoch != snapshot.Epoch() || node.Network.Network != snapshot.Network() || snapshot.HasOrphansToStop(r.Node)
+	if node == nil || node.Status == api.NodeDown {
+		return true
+	}
+	if node.Incarnation != r.Incarnation || r.Epoch != snapshot.Epoch() {
+		return true
+	}
+	return node.Network.Network != snapshot.Network() || snapshot.HasOrphansToStop(r.Node)
 }
 
 // buildPollResponse fills in the server list, load balancing hints, and any assignments that changed since the node's
@@ -214,7 +219,10 @@ func isMoved(s *fsm.Snapshot, row *model.AllocationRow) bool {
 		return false
 	}
 	previous, ok := s.Row(row.Replaces)
-	if !ok || previous.Version != row.Version || previous.Node == row.Node {
+	if !ok {
+		return false
+	}
+	if previous.Version != row.Version || previous.Node == row.Node {
 		return false
 	}
 	return previous.Live() || previous.Desired == api.DesiredStop

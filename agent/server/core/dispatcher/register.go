@@ -100,8 +100,7 @@ func (s *Service) admitNode(ctx context.Context, l *replica.Leadership,
 	snapshot := s.replica.Snapshot()
 	known := snapshot.Node(r.Node.ID)
 	directives, clean := reconcileInventory(snapshot, r)
-	if known != nil && known.Status != api.NodeDown && !known.Restored && sameNode(known, r.Node) &&
-		known.Network.Network == snapshot.Network() && sameOrphans(snapshot, r) {
+	if isRegistered(snapshot, known, r) {
 		if sizes := changedSizes(known, r.Node); len(sizes) > 0 {
 			c := &fsm.RecordVolumeSizes{Node: known.ID, Sizes: sizes}
 			_, err := s.replica.Apply(c, replica.NodeOrigin(known.ID))
@@ -125,6 +124,18 @@ func (s *Service) admitNode(ctx context.Context, l *replica.Leadership,
 	return snapshot, directives, nil
 }
 
+// isRegistered reports whether the state already has what a registration says, apart from the sizes of volumes. known
+// may be nil.
+func isRegistered(snapshot *fsm.Snapshot, known *api.Node, r *rpc.Registration) bool {
+	if known == nil {
+		return false
+	}
+	if known.Status == api.NodeDown || known.Restored {
+		return false
+	}
+	return sameNode(known, r.Node) && known.Network.Network == snapshot.Network() && sameOrphans(snapshot, r)
+}
+
 func registerCommand(snapshot *fsm.Snapshot, r *rpc.Registration, clean bool) *fsm.RegisterNode {
 	c := &fsm.RegisterNode{Node: r.Node, Ready: clean, Orphans: orphansOf(snapshot, r)}
 	known := snapshot.Node(r.Node.ID)
@@ -141,8 +152,11 @@ func registerCommand(snapshot *fsm.Snapshot, r *rpc.Registration, clean bool) *f
 		if known.Restored {
 			c.Present = append(c.Present, item.ID)
 		}
-		atWork := item.Phase == api.PhaseRunning || item.Phase == api.PhasePreparing // as a prestart hook is
-		if known.Status == api.NodeDown && (atWork || snapshot.Held()) && !item.Stopping {
+		if known.Status != api.NodeDown || item.Stopping {
+			continue
+		}
+		active := item.Phase == api.PhaseRunning || item.Phase == api.PhasePreparing // as a prestart hook is
+		if active || snapshot.Held() {
 			c.Running = append(c.Running, item.ID)
 		}
 	}
@@ -205,13 +219,14 @@ func reconcileInventory(snapshot *fsm.Snapshot, r *rpc.Registration) (directives
 	clean = true
 	for i, item := range r.Inventory {
 		row, ok := snapshot.Row(item.ID)
+		stopsAtOnce := row.SkipShutdownDelay && row.Desired == api.DesiredStop
 		switch {
 		case !ok && snapshot.Held():
 			directives[i] = model.DirectiveHold
 			continue
 		case !ok:
 			directives[i] = model.DirectiveUnknown
-		case row.Node != r.Node.ID || row.Phase.Terminal() || (row.SkipShutdownDelay && row.Desired == api.DesiredStop):
+		case row.Node != r.Node.ID || row.Phase.Terminal() || stopsAtOnce:
 			directives[i] = model.DirectiveStop
 		case row.Desired == api.DesiredStop:
 			// A graceful shutdown can take a long time, so don't let it keep the node from becoming ready.

@@ -75,10 +75,10 @@ func (s *Service) forwardBatch(ctx context.Context, reports []*rpc.Report) ([]rp
 		batch.Reports[i] = *r
 	}
 	resp, err := s.peers.Peer(leader.ID).Deliver(call, batch)
-	switch {
-	case err != nil && call.Err() != nil && ctx.Err() == nil:
-		return nil, api.Errorf(api.CodeUnavailable, "the leader did not accept the reports: %w", err)
-	case err != nil:
+	if err != nil {
+		if call.Err() != nil && ctx.Err() == nil { // The call timed out, or the leader was replaced.
+			return nil, api.Errorf(api.CodeUnavailable, "the leader did not accept the reports: %w", err)
+		}
 		return nil, err
 	}
 	if len(resp.Answers) != len(reports) {
@@ -152,7 +152,10 @@ func (s *Service) commitReady(snapshot *fsm.Snapshot, reports []rpc.Report, resu
 	entries := make(map[int]replica.Proposal)
 	for i := range reports {
 		r := &reports[i]
-		if results[i].Refused == nil && r.Ready && snapshot.Node(r.Node).Status == api.NodeInitializing {
+		if results[i].Refused != nil {
+			continue
+		}
+		if r.Ready && snapshot.Node(r.Node).Status == api.NodeInitializing {
 			entries[i] = s.replica.Begin(&fsm.NodeReady{Node: r.Node, Incarnation: r.Incarnation},
 				replica.NodeOrigin(r.Node))
 		}

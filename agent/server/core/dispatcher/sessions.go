@@ -35,8 +35,10 @@ func (s *Service) Sessions(ctx context.Context, r *rpc.SessionReport) (*rpc.Sess
 	if err != nil {
 		return nil, err
 	}
-	if from, ok := session.From(ctx); r.Server == "" ||
-		(ok && (from.Role != api.RoleServer || from.Sender != r.Server)) {
+	from, hasSession := session.From(ctx)
+	fromThatServer := from.Role == api.RoleServer && from.Sender == r.Server
+	forged := hasSession && !fromThatServer
+	if r.Server == "" || forged {
 		return nil, api.Errorf(api.CodeForbidden,
 			"%s %.40q cannot report sessions on behalf of server %.40q", from.Role, from.Sender,
 			r.Server)

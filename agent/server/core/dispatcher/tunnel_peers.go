@@ -168,7 +168,8 @@ func tunnelPeer(snapshot *fsm.Snapshot, n *api.Node) (_ rpc.TunnelPeer, ok bool)
 	if external, _ := netip.ParseAddr(n.ExternalAddress()); !snapshot.Network().Prefix().Contains(external) {
 		p.External = external
 	}
-	return p, valid && err == nil && (member == nil || !member.Revoked)
+	revoked := member != nil && member.Revoked
+	return p, valid && err == nil && !revoked
 }
 
 // since returns the update for a node that has the given version.

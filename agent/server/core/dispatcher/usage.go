@@ -89,8 +89,11 @@ func newUsageRequest(text model.IDText) *usageRequest {
 // are counted as omitted.
 func (q *usageRequest) add(rows iter.Seq[model.AllocationRow]) {
 	for r := range rows {
-		if (r.Phase != api.PhaseRunning && r.Phase != api.PhasePreparing) ||
-			(q.nodes[r.Node] != nil && q.nodes[r.Node].instances[r.ID] != nil) {
+		if r.Phase != api.PhaseRunning && r.Phase != api.PhasePreparing {
+			continue
+		}
+		n := q.nodes[r.Node]
+		if n != nil && n.instances[r.ID] != nil {
 			continue
 		}
 		if q.count == q.limit {
@@ -98,7 +101,6 @@ func (q *usageRequest) add(rows iter.Seq[model.AllocationRow]) {
 			continue
 		}
 		q.count++
-		n := q.nodes[r.Node]
 		if n == nil {
 			n = &measuredNode{id: r.Node, instances: map[api.ID]*api.InstanceUsage{}}
 			q.nodes[r.Node] = n

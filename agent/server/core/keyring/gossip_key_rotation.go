@@ -76,8 +76,9 @@ func (g *gossipKeyRotation) pass(now time.Time) (loop.Wakeup, error) {
 func nextRotationStep(snapshot *fsm.Snapshot) time.Time {
 	keys := snapshot.Trust().Gossip
 	rotating := keys.Next != nil || keys.Previous != nil
+	urgent := keys.Urgent || keys.RevokedNodes != snapshot.RevokedNodes()
 	switch {
-	case rotating && (keys.Urgent || keys.RevokedNodes != snapshot.RevokedNodes()):
+	case rotating && urgent:
 		return keys.Changed.Add(urgentStep + time.Duration(snapshot.ActiveMembers())*urgentStepPerMember)
 	case rotating:
 		return keys.Changed.Add(gossipKeyStep)

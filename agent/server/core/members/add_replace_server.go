@@ -18,7 +18,9 @@ func (v *Voters) admit(s MemberState, config []raft.Server, seen map[string]Memb
 		if string(c.Address) != s.RPCAddr {
 			continue
 		}
-		if old, ok := seen[string(c.ID)]; string(c.ID) == v.Self || (ok && old.Status == api.MemberAlive) {
+		old, ok := seen[string(c.ID)]
+		alive := ok && old.Status == api.MemberAlive
+		if string(c.ID) == v.Self || alive {
 			// The address belongs to a server that still appears to be alive. Don't replace it until gossip reports it
 			// as failed.
 			return nil

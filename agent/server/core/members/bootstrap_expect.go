@@ -24,8 +24,10 @@ func BootstrapPeers(self api.Member, joining bool, servers []MemberState) (peers
 	}
 	peers = []api.Member{self}
 	for _, s := range servers {
+		if s.ID == self.ID || s.Status != api.MemberAlive {
+			continue
+		}
 		switch {
-		case s.ID == self.ID || s.Status != api.MemberAlive:
 		case s.HasState || s.ClusterID != "":
 			return nil, fmt.Sprintf("server %s already belongs to a cluster: waiting for its leader to add this server",
 				s.Name)

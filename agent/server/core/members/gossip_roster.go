@@ -75,7 +75,8 @@ func (r *Roster) update(m api.Member) {
 	r.members[key] = s
 	// An agent that changes roles rejoins as a new member, and the old member's departure may be reported afterward.
 	// Don't let that late event overwrite the live member.
-	if m.NodeID != "" && (m.Status == api.MemberAlive || r.members[r.nodes[m.NodeID]].Status != api.MemberAlive) {
+	hidesLiveMember := m.Status != api.MemberAlive && r.members[r.nodes[m.NodeID]].Status == api.MemberAlive
+	if m.NodeID != "" && !hidesLiveMember {
 		r.nodes[m.NodeID] = key
 	}
 	r.mu.Unlock()

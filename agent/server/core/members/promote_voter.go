@@ -50,8 +50,7 @@ func (v *Voters) Next(now time.Time, clusterID string, config []raft.Server, ser
 		v.healthy = make(map[string]time.Time)
 	}
 	for _, s := range servers {
-		if s.ID == v.Self || s.Status != api.MemberAlive || s.RPCAddr == "" ||
-			(s.ClusterID != "" && s.ClusterID != clusterID) {
+		if s.ID == v.Self || !mayServe(s, clusterID) {
 			delete(v.healthy, s.ID)
 			continue
 		}
@@ -91,12 +90,23 @@ func (v *Voters) Next(now time.Time, clusterID string, config []raft.Server, ser
 	return nil, recheckAt
 }
 
+// mayServe reports whether a server is alive, has an address, and belongs to no other cluster.
+func mayServe(s MemberState, clusterID string) bool {
+	if s.Status != api.MemberAlive || s.RPCAddr == "" {
+		return false
+	}
+	return s.ClusterID == "" || s.ClusterID == clusterID
+}
+
 // readdress returns the next change that gives a server its verified address, or nil if none is needed. Raft refuses
 // duplicate addresses, so a server that had the address before must lose it first.
 func readdress(config []raft.Server, id, address string) *Change {
 	i := slices.IndexFunc(config, func(c raft.Server) bool { return string(c.ID) == id })
 	holder := slices.IndexFunc(config, func(c raft.Server) bool { return string(c.Address) == address })
-	if i < 0 || holder == i || address == "" {
+	if i < 0 || address == "" {
+		return nil
+	}
+	if holder == i {
 		return nil
 	}
 	if holder >= 0 {

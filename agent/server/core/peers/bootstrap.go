@@ -72,7 +72,8 @@ func (s *Service) AdvertiseClusterID(ctx context.Context) error {
 		entries, jobs := s.replica.Watch(fsm.WatchKey{Table: fsm.TableAny}),
 			s.replica.Watch(fsm.WatchKey{Table: fsm.TableJobs})
 		id := s.replica.Snapshot().ClusterID()
-		if (id != "" || s.replica.Raft().HadState) && id != last {
+		hasState := id != "" || s.replica.Raft().HadState
+		if hasState && id != last {
 			s.cfg.Gossip.Update(func(self *api.Member) { self.ClusterID, self.HasState = id, true })
 			last = id
 		}

@@ -69,8 +69,10 @@ func (s *Service) commonFSMVersion() uint16 {
 	version := fsm.LatestVersion
 	lacks := func(peer raft.Server) bool {
 		m, _ := s.roster.Server(string(peer.ID))
-		return string(peer.ID) != s.replica.ID() &&
-			(m.Status != api.MemberAlive || !fsm.Compatible(m.StateVersions, version))
+		if string(peer.ID) == s.replica.ID() {
+			return false
+		}
+		return m.Status != api.MemberAlive || !fsm.Compatible(m.StateVersions, version)
 	}
 	for version > 1 && slices.ContainsFunc(s.replica.Servers(), lacks) {
 		version--

@@ -82,7 +82,10 @@ func (a *commitNotifier) applied(l *raft.Log) {
 // caller must hold mu.
 func (a *commitNotifier) notify(id raft.ServerID, f *follower) {
 	c := a.committed
-	if a.closed || f.inFlight || f.commitIndex >= c.index || f.matchIndex < c.index {
+	if a.closed || f.inFlight {
+		return
+	}
+	if f.commitIndex >= c.index || f.matchIndex < c.index {
 		return
 	}
 	f.inFlight = true

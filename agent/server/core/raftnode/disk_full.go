@@ -94,8 +94,11 @@ func (d *diskSpace) await() {
 // isFull reports whether err indicates a full disk or an exceeded quota. It falls back to string matching because bbolt
 // doesn't always wrap errors.
 func isFull(err error) bool {
-	return err != nil && (errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) ||
-		strings.Contains(err.Error(), syscall.ENOSPC.Error()))
+	if err == nil {
+		return false
+	}
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) ||
+		strings.Contains(err.Error(), syscall.ENOSPC.Error())
 }
 
 // recordWrite records the result of a write.
@@ -115,7 +118,10 @@ func (d *diskSpace) full() bool {
 		return false
 	}
 	free, total, err := d.free()
-	if err != nil || (free < minFree && float64(free) < minFreeShare*float64(total)) {
+	if err != nil {
+		return true
+	}
+	if free < minFree && float64(free) < minFreeShare*float64(total) {
 		return true
 	}
 	if d.wasFull.Swap(false) {

@@ -66,7 +66,10 @@ func (n *Node) takeOver(ctx context.Context) (term uint64) {
 		}
 	}
 	rank := n.electionRank(leader)
-	if leader == "" || rank < 0 || !n.refusesConnections(ctx, address, leader) {
+	if leader == "" || rank < 0 {
+		return 0
+	}
+	if !n.refusesConnections(ctx, address, leader) {
 		return 0
 	}
 	n.logger.Info("the leader's process has exited", "leader", leader, "address", address)
@@ -78,7 +81,9 @@ func (n *Node) takeOver(ctx context.Context) (term uint64) {
 	}
 	// Give up if another leader has been elected. An empty leader ID doesn't count: it means that an earlier candidate
 	// started a new term but hasn't won.
-	if _, now := n.LeaderWithID(); (now != leader && now != "") || n.State() != raft.Follower {
+	_, now := n.LeaderWithID()
+	replaced := now != leader && now != ""
+	if replaced || n.State() != raft.Follower {
 		return 0
 	}
 	term = n.CurrentTerm()

@@ -21,7 +21,11 @@ func (q quietLogger) With(args ...any) hclog.Logger { return quietLogger{q.Logge
 // logged elsewhere.
 func (q quietLogger) Error(msg string, args ...any) {
 	for _, arg := range args {
-		if err, ok := arg.(error); ok && (isFull(err) || errors.Is(err, errIncompatible)) {
+		err, ok := arg.(error)
+		if !ok {
+			continue
+		}
+		if isFull(err) || errors.Is(err, errIncompatible) {
 			q.Logger.Debug(msg, args...)
 			return
 		}

@@ -41,7 +41,8 @@ func (t *guardedTransport) RequestPreVote(id raft.ServerID, target raft.ServerAd
 		err := retryStale(func() error {
 			return t.NetworkTransport.RequestPreVote(id, targetOf(id, target), args, resp)
 		})
-		if err == nil && (resp.Granted || resp.Term > args.Term) {
+		decided := resp.Granted || resp.Term > args.Term
+		if err == nil && decided {
 			return nil
 		}
 		select {

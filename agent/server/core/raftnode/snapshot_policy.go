@@ -96,20 +96,21 @@ func (n *Node) takeSnapshots(ctx context.Context, took func(time.Duration)) erro
 		configErr := n.setTrailingLogs(history.trailing(index))
 		snapshotErr := n.Raft.Snapshot().Error() // The log must shrink even with the old setting.
 		err := cmp.Or(configErr, snapshotErr)
-		switch {
-		case err == nil:
+		if err == nil {
 			history.add(index)
 			took(time.Since(start))
-		case errors.Is(err, raft.ErrNothingNewToSnapshot), errors.Is(err, raft.ErrRaftShutdown):
-		default:
-			n.logger.Error("failed to take snapshot; the Raft log will keep growing until a snapshot succeeds",
-				"error", err,
-				"retry_in", snapshotRetry)
-			if !signal.Pause(ctx, snapshotRetry) {
-				return nil
-			}
-			n.adapter.signal()
+			continue
 		}
+		if errors.Is(err, raft.ErrNothingNewToSnapshot) || errors.Is(err, raft.ErrRaftShutdown) {
+			continue
+		}
+		n.logger.Error("failed to take snapshot; the Raft log will keep growing until a snapshot succeeds",
+			"error", err,
+			"retry_in", snapshotRetry)
+		if !signal.Pause(ctx, snapshotRetry) {
+			return nil
+		}
+		n.adapter.signal()
 	}
 }
 

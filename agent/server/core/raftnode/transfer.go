@@ -27,7 +27,13 @@ func (a *commitNotifier) chooseSuccessor(servers []raft.Server) (to raft.Server,
 	var best *follower
 	for _, s := range servers {
 		f := a.followers[s.ID]
-		if f != nil && f.awaited == 0 && s.Suffrage == raft.Voter && (best == nil || f.matchIndex > best.matchIndex) {
+		if f == nil || s.Suffrage != raft.Voter {
+			continue
+		}
+		if f.awaited != 0 {
+			continue
+		}
+		if best == nil || f.matchIndex > best.matchIndex {
 			to, best = s, f
 		}
 	}

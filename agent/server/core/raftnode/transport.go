@@ -111,7 +111,8 @@ func (t *guardedTransport) RequestVote(id raft.ServerID, address raft.ServerAddr
 func retryStale(request func() error) (err error) {
 	for range transportPool + 1 {
 		err = request()
-		if !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET) && !errors.Is(err, syscall.EPIPE) {
+		stale := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+		if !stale {
 			break
 		}
 	}

@@ -33,7 +33,9 @@ func CancelWhenReplaced(source LeaderSource, leaderID string, grace time.Duratio
 	watching.Go(func() {
 		for ctx.Err() == nil {
 			changed := source.LeaderChanged()
-			if leader, _, known := source.LeaderInfo(); known && leader.ID != leaderID && signal.Pause(ctx, grace) {
+			leader, _, known := source.LeaderInfo()
+			replaced := known && leader.ID != leaderID
+			if replaced && signal.Pause(ctx, grace) {
 				cancel()
 				return
 			}
@@ -65,7 +67,8 @@ func CallLeader[T any](ctx context.Context, r *Replica, retryable func(error) bo
 		defer cancel()
 		defer CancelWhenReplaced(r, leader, AnswerGrace, cancel)()
 		out, err := remote(call, leader)
-		if err != nil && !NotWritten(err) && call.Err() != ctx.Err() {
+		mayBeWritten := err != nil && !NotWritten(err)
+		if mayBeWritten && call.Err() != ctx.Err() { // Only the call was canceled, so the leader has changed.
 			err = Replaced()
 		}
 		return out, err

@@ -47,7 +47,10 @@ func (v *leaderView) get() (id, addr string, since time.Time) {
 func (v *leaderView) seenWithin(d time.Duration) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.id != "" || (v.seen && time.Since(v.since) < d)
+	if v.id != "" {
+		return true
+	}
+	return v.seen && time.Since(v.since) < d
 }
 
 // LeaderInfo returns the current leader. The second result is true if this server is the leader and is ready to serve

@@ -128,17 +128,19 @@ func (r *Replica) AwaitIndex(ctx context.Context, index uint64) error {
 	reached := r.machine.Snapshot().Index()
 	for {
 		changed := r.machine.Watch(fsm.WatchKey{Table: fsm.TableAny})
-		switch applied := r.machine.Snapshot().Index(); {
-		case applied >= index:
+		applied := r.machine.Snapshot().Index()
+		if applied >= index {
 			return nil
-		case time.Now().Before(deadline):
-		case applied > reached && applied < r.node.CommitIndex():
-			// It is working off a backlog. If its nodes left, the next server would have even more to do.
+		}
+		if !time.Now().Before(deadline) {
+			catchingUp := applied > reached && applied < r.node.CommitIndex()
+			if !catchingUp {
+				return api.Errorf(api.CodeUnavailable,
+					"this server is stale (server index %d, node index %d). Try another server", applied, index)
+			}
+			// This server is working off a backlog. If its nodes left, the next server would have even more to do.
 			reached = applied
 			deadline = time.Now().Add(catchUpWait)
-		default:
-			return api.Errorf(api.CodeUnavailable,
-				"this server is stale (server index %d, node index %d). Try another server", applied, index)
 		}
 		// Look less and less often. If every entry woke every node's poll, a server that lags would never catch up.
 		pause := min(time.Since(began)/2, time.Until(deadline))

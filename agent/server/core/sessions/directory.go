@@ -76,7 +76,8 @@ func (d *Directory) Report(r *rpc.SessionReport, now time.Time) *rpc.SessionAnsw
 	d.mu.Lock()
 	s := d.servers[r.Server]
 	known := s != nil && s.boot == r.Boot
-	if !r.Full && (!known || r.Seq != s.seq+1) {
+	inSequence := known && r.Seq == s.seq+1
+	if !r.Full && !inSequence {
 		d.mu.Unlock()
 		return &rpc.SessionAnswer{Full: true}
 	}
@@ -294,7 +295,11 @@ func (d *Directory) NextTimeout(now time.Time) time.Time {
 	defer d.mu.Unlock()
 	var next time.Time
 	for _, s := range d.servers {
-		if at := s.lastReport.Add(ServerTimeout); at.After(now) && (next.IsZero() || at.Before(next)) {
+		at := s.lastReport.Add(ServerTimeout)
+		if !at.After(now) {
+			continue
+		}
+		if next.IsZero() || at.Before(next) {
 			next = at
 		}
 	}

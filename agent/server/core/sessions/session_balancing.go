@@ -27,7 +27,8 @@ func (d *Directory) fairShare(now time.Time) (share float64, offloadLeader bool)
 			others++
 		}
 	}
-	if others > 0 && d.sessions >= OffloadThreshold && now.Sub(d.start) >= OffloadDelay {
+	offloadDue := d.sessions >= OffloadThreshold && now.Sub(d.start) >= OffloadDelay
+	if others > 0 && offloadDue {
 		return float64(d.sessions) / float64(others), true
 	}
 	return float64(d.sessions) / float64(max(1, live)), false
@@ -44,7 +45,8 @@ func (r *Registry) Excess() float64 {
 	defer r.mu.Unlock()
 	n := float64(len(r.links))
 	share := r.balance.Share
-	if share == 0 || n <= share*tolerance || n < share+1 {
+	nearShare := n <= share*tolerance || n < share+1
+	if share == 0 || nearShare {
 		return 0
 	}
 	return (n - share) / n

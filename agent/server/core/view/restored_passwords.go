@@ -28,9 +28,10 @@ func RestoredPasswords(s *fsm.Snapshot, namespace, volume string, at time.Time) 
 
 func changedPasswords(s *fsm.Snapshot, j *api.Job, t *api.Task, since time.Time) (found []api.Problem) {
 	then := s.JobAt(j.Name, since)
+	historyMissing := then.Version > 1 && then.SubmittedAt.After(since) // The version of that time is no longer kept.
 	if variable := then.Task(t.Name).ChangedPassword(t); variable != "" {
 		found = append(found, wording.OldVariableInData(j.Name, variable, then.Version))
-	} else if then.Version > 1 && then.SubmittedAt.After(since) && t.HasPasswordInFile() {
+	} else if historyMissing && t.HasPasswordInFile() {
 		found = append(found, wording.OldPasswordUnknown(j.Name))
 	}
 	for _, name := range j.DatabaseSecrets(t) {
@@ -38,7 +39,8 @@ func changedPasswords(s *fsm.Snapshot, j *api.Job, t *api.Task, since time.Time)
 		if err != nil {
 			continue // The job can't run before somebody sets it.
 		}
-		switch old, err := secret.Version(versionAt(secret, since)); {
+		old, err := secret.Version(versionAt(secret, since))
+		switch {
 		case err != nil:
 			found = append(found, wording.OldSecretInData(j.Name, name, 0))
 		case !bytes.Equal(old.Sealed, secret.Versions[0].Sealed):

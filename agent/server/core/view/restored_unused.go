@@ -10,8 +10,10 @@ import (
 // volume "data" and runs the job again, which creates "data_db". Restoring "data" then has no effect on the job.
 func RestoredUnused(s *fsm.Snapshot, m *api.VolumeMove) []api.Problem {
 	j, label := s.Job(m.Backup.Job), m.Volume.Label
-	further := label.Kind == api.VolumeOwn && label.Slot > 0 // The job only names the volumes of its first instance.
-	if j == nil || further || j.Uses(m.Volume.Name) {
+	if label.Kind == api.VolumeOwn && label.Slot > 0 { // The job only names the volumes of its first instance.
+		return nil
+	}
+	if j == nil || j.Uses(m.Volume.Name) {
 		return nil
 	}
 	for _, r := range j.WrittenVolumes() {

@@ -31,7 +31,7 @@ func BackedUpData(p *api.Permissions, s *fsm.Snapshot, bindings []api.VolumeBind
 func BackupProblems(p *api.Permissions, s *fsm.Snapshot, bindings []api.VolumeBinding,
 	now time.Time) (out []api.Problem) {
 	for _, d := range BackedUpData(p, s, bindings) {
-		if d.Unused && d.Lost { // Its job has given it up, and no backup could ever end the problem.
+		if d.Unused && d.Lost { // Its job no longer uses it, and no backup could ever fix the problem.
 			continue
 		}
 		if problem, ok := wording.VolumeBackupProblem(&d, now); ok {
@@ -44,7 +44,10 @@ func BackupProblems(p *api.Permissions, s *fsm.Snapshot, bindings []api.VolumeBi
 	if len(s.Settings().Backups) == 0 {
 		out = nil // They describe stores that are gone.
 		for _, b := range bindings {
-			if !b.Borrowed && p.Sees(b.Job) && isNeeded(s, &b) && s.Job(b.Job).ForSlot(b.Slot).BacksUp(b.Volume) {
+			if b.Borrowed || !p.Sees(b.Job) {
+				continue
+			}
+			if isNeeded(s, &b) && s.Job(b.Job).ForSlot(b.Slot).BacksUp(b.Volume) {
 				out = append(out, wording.NoStoreProblem(&b))
 			}
 		}

@@ -26,11 +26,15 @@ func CopyProblems(p *api.Permissions, s *fsm.Snapshot, selects func(*api.NodeVol
 
 // CopyProblem returns nil unless a node's volume was emptied, or is a second copy of what an instance uses.
 func CopyProblem(s *fsm.Snapshot, n *api.Node, v *api.NodeVolume) *api.Problem {
+	if n.Status == api.NodeDown || slices.Contains(n.MovingVolumes, v.Name) {
+		return nil
+	}
 	switch {
-	case n.Status == api.NodeDown || slices.Contains(n.MovingVolumes, v.Name):
 	case slices.Contains(n.SpareCopies, v.Name):
 		row, _ := s.VolumeOfCopy(n.ID, v.Name, v.ID)
-		if home := row.Home(); !v.Empty && home != nil && home.ID != v.ID && s.VolumeData(home.NodeID, v.Name).Lost {
+		home := row.Home()
+		homeElsewhere := home != nil && home.ID != v.ID
+		if !v.Empty && homeElsewhere && s.VolumeData(home.NodeID, v.Name).Lost {
 			return new(wording.LastCopyProblem(n.Name, v))
 		}
 		return new(wording.SpareCopyProblem(n.Name, v))

@@ -12,7 +12,10 @@ import (
 func OutageProblems(p *api.Permissions, s *fsm.Snapshot, bindings []api.VolumeBinding) (out []api.Problem) {
 	seen := map[string]bool{}
 	for _, b := range bindings {
-		if seen[b.VolumeID] || b.Borrowed || !p.Sees(b.Job) || !isNeeded(s, &b) {
+		if seen[b.VolumeID] || b.Borrowed {
+			continue
+		}
+		if !p.Sees(b.Job) || !isNeeded(s, &b) {
 			continue
 		}
 		n := s.Node(b.NodeID)
@@ -33,7 +36,10 @@ func OutageProblems(p *api.Permissions, s *fsm.Snapshot, bindings []api.VolumeBi
 // isNeeded reports whether a binding ties a slot that should run to its node.
 func isNeeded(s *fsm.Snapshot, b *api.VolumeBinding) bool {
 	j := s.Job(b.Job)
-	if j == nil || j.Stopped || b.State == api.CopyPending || b.Use.Unused {
+	if j == nil || j.Stopped {
+		return false
+	}
+	if b.State == api.CopyPending || b.Use.Unused {
 		return false
 	}
 	t := j.Task(b.Task) // nil if it was renamed
@@ -50,8 +56,11 @@ func StoppedByDrain(s *fsm.Snapshot, n *api.Node) (names []string) {
 		}
 	}
 	for _, h := range s.HostBindingsOn(n.ID) {
+		if h.Unused {
+			continue
+		}
 		b := api.VolumeBinding{Job: h.Job, Task: h.Task, Slot: h.Slot}
-		if !h.Unused && isNeeded(s, &b) && stoppedByDrain(s, n, &b) {
+		if isNeeded(s, &b) && stoppedByDrain(s, n, &b) {
 			names = append(names, b.Instance())
 		}
 	}
@@ -60,12 +69,15 @@ func StoppedByDrain(s *fsm.Snapshot, n *api.Node) (names []string) {
 }
 
 func stoppedByDrain(s *fsm.Snapshot, n *api.Node, b *api.VolumeBinding) bool {
-	if n.Drain == nil || !n.Ineligible || s.Job(b.Job).Type != api.JobService ||
-		slices.Contains(n.MovingVolumes, b.Volume) {
+	if n.Drain == nil || !n.Ineligible {
+		return false
+	}
+	if s.Job(b.Job).Type != api.JobService || slices.Contains(n.MovingVolumes, b.Volume) {
 		return false
 	}
 	for row := range s.NodeRows(n.ID) {
-		if row.Live() && row.Job == b.Job && row.Task == b.Task && row.Slot == b.Slot {
+		sameSlot := row.Job == b.Job && row.Task == b.Task && row.Slot == b.Slot
+		if sameSlot && row.Live() {
 			return false
 		}
 	}

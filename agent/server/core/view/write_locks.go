@@ -16,7 +16,8 @@ func WriteLockProblems(p *api.Permissions, s *fsm.Snapshot) (out []api.Problem) 
 			continue
 		}
 		waits := func(t *api.Task) bool { return t.Count > 0 && slices.Contains(t.LockedDirectories(), l.Directory) }
-		if (n == nil || n.Status == api.NodeDown) && slices.ContainsFunc(j.Tasks, waits) {
+		nodeGone := n == nil || n.Status == api.NodeDown
+		if nodeGone && slices.ContainsFunc(j.Tasks, waits) {
 			out = append(out, wording.UnreachableWriterProblem(&l))
 		}
 	}
