@@ -31,12 +31,17 @@ func (p pinner) artifactDigest(job, task string, a *api.Artifact) string {
 			return b.Digest
 		}
 	}
-	if current := p.snapshot.Job(job); a.Digest == "" && current != nil && current.Task(task) != nil {
-		if old := current.Task(task).Artifact(a.Name); old != nil && old.Source == a.Source {
-			return old.Digest
-		}
+	if a.Digest != "" {
+		return a.Digest
 	}
-	return a.Digest
+	current := p.snapshot.Job(job)
+	if current == nil || current.Task(task) == nil {
+		return ""
+	}
+	if old := current.Task(task).Artifact(a.Name); old != nil && old.Source == a.Source {
+		return old.Digest
+	}
+	return ""
 }
 
 func (p pinner) checkArtifact(namespace api.Root, a *api.Artifact) error {

@@ -20,14 +20,18 @@ func (s *Service) assignedImage(ctx context.Context, r rpc.ImageRequest) (*api.I
 	}
 	snapshot := s.replica.Snapshot()
 	row, ok := snapshot.Row(r.Allocation)
-	if !ok || (row.Node == r.Node && !row.Live()) {
+	endedOnNode := row.Node == r.Node && !row.Live()
+	if !ok || endedOnNode {
 		return nil, api.Errorf(api.CodeNotFound, "the instance is no longer running")
 	}
-	var image *api.Image
-	if t := view.TaskOf(snapshot, &row); row.Node == r.Node && t != nil &&
-		(slices.Contains(t.ImageDigests(), r.Image) || snapshot.Job(row.Job).Rehearsal().HasSeed(r.Image)) {
-		image = snapshot.Image(fsm.ImageKey{Namespace: api.RootNamespaceOf(row.Job), Digest: r.Image})
+	t := view.TaskOf(snapshot, &row)
+	if row.Node != r.Node || t == nil {
+		return nil, notAssigned()
 	}
+	if !slices.Contains(t.ImageDigests(), r.Image) && !snapshot.Job(row.Job).Rehearsal().HasSeed(r.Image) {
+		return nil, notAssigned()
+	}
+	image := snapshot.Image(fsm.ImageKey{Namespace: api.RootNamespaceOf(row.Job), Digest: r.Image})
 	if image == nil {
 		return nil, notAssigned()
 	}

@@ -35,11 +35,15 @@ type localPins struct {
 
 // followsNode reports whether a submission takes an image that was built or loaded on the node, as Compose does.
 func (u *tagUse) followsNode() bool {
-	return (u.job.Together && u.job.AutoVolumes) || u.task.Pull == api.PullNever
+	composeProject := u.job.Together && u.job.AutoVolumes
+	return composeProject || u.task.Pull == api.PullNever
 }
 
 func (u *tagUse) wantsPull(pull api.PullPolicy) bool {
-	return u.task.Pull != api.PullNever && (pull == api.PullAll || u.task.Pull == api.PullAlways)
+	if u.task.Pull == api.PullNever {
+		return false
+	}
+	return pull == api.PullAll || u.task.Pull == api.PullAlways
 }
 
 // asksNode is false for most edits in the web UI, which keep their images. Without api.CapHost, a job can only keep the
@@ -51,7 +55,10 @@ func (u *tagUse) asksNode(pull api.PullPolicy, p Purpose) bool {
 	if pull != api.PullNone {
 		return true
 	}
-	return p == ForSubmit && u.localPin == "" && (u.pin == "" || u.task.Pull == api.PullNever)
+	if p != ForSubmit || u.localPin != "" {
+		return false
+	}
+	return u.pin == "" || u.task.Pull == api.PullNever
 }
 
 // pinLocalImages adds a local pin to each image that a job takes from its node. It leaves the others to the registries.
@@ -75,7 +82,8 @@ func (s *Service) pinLocalImages(ctx context.Context, jobs []*api.Job, pull api.
 	all.Wait()
 	for i, u := range uses {
 		l := lookups[i]
-		if u.task.Pull == api.PullNever && u.job.NoHost && u.localPin == "" {
+		nodeImageForbidden := u.job.NoHost && u.localPin == ""
+		if u.task.Pull == api.PullNever && nodeImageForbidden {
 			return pins, u.refuseNodeImage(`, or remove the pull policy "never"`)
 		}
 		if u.task.Pull == api.PullNever && u.asksNode(pull, p) {
@@ -103,8 +111,9 @@ func (s *Service) lookUpLocal(ctx context.Context, u *tagUse, pull api.PullPolic
 	snapshot := s.replica.Snapshot()
 	q := u.query()
 	// An image stays local after it has been pushed, or the push would restart the task for nothing.
+	staysLocal := u.localPin != "" && !u.wantsPull(pull)
 	q.OnNode = &model.LocalImageQuery{Digest: u.pin, Keep: p == ForSubmit,
-		Always: u.task.Pull == api.PullNever || (u.localPin != "" && !u.wantsPull(pull))}
+		Always: u.task.Pull == api.PullNever || staysLocal}
 	allows := scheduler.Allows(u.job, u.task)
 	nodes := slices.DeleteFunc(s.nodesToAsk(snapshot, q), func(n *api.Node) bool { return !n.Ready() || !allows(n) })
 	l.machines = countMachines(nodes)
@@ -212,16 +221,19 @@ func (u *tagUse) chooseLocal(l localLookup, pull api.PullPolicy) string {
 
 func (u *tagUse) localWarnings(l localLookup, pull api.PullPolicy) (found []api.Problem) {
 	job, image := u.job.Name, *u.image
-	if u.job.NoHost && pull != api.PullNone && u.chooseLocal(l, pull) != "" {
+	usesLocal := u.chooseLocal(l, pull) != ""
+	mayNotAsk := u.job.NoHost && pull != api.PullNone
+	if usesLocal && mayNotAsk {
 		return []api.Problem{wording.LocalImageUnknown(job, image, "that needs the host capability")}
 	}
 	if l.err != nil && u.localPin != "" {
 		return []api.Problem{wording.LocalImageUnknown(job, image, l.err.Error())}
 	}
-	if l.pin == "" && l.node != "" && u.chooseLocal(l, pull) != "" {
+	missingOnNode := l.pin == "" && l.node != ""
+	if usesLocal && missingOnNode {
 		return []api.Problem{wording.LocalImageUnknown(job, image, l.node+" has no image with that name")}
 	}
-	if u.localPin != "" && u.chooseLocal(l, pull) == "" {
+	if u.localPin != "" && !usesLocal {
 		return []api.Problem{wording.JobWarning(job,
 			fmt.Sprintf("image %s was built or loaded on a node, but now comes from its registry", image),
 			`If that is not yours, revert, and set the pull policy "never".`)}

@@ -75,12 +75,16 @@ func (m *mixedImages) pass(ctx context.Context, now time.Time) loop.Wakeup {
 	wake.Changes[0] = r.Watch(fsm.WatchKey{Table: fsm.TableAllocations})
 	snapshot, next := r.Snapshot(), map[string]comparison{}
 	for j := range snapshot.Jobs() {
-		if j.Stopped || j.NoHost || j.Type.Completes() || !slices.ContainsFunc(j.Tasks, hasUnpinned) {
+		if j.Stopped || j.Type.Completes() {
+			continue
+		}
+		if j.NoHost || !slices.ContainsFunc(j.Tasks, hasUnpinned) {
 			continue
 		}
 		c := (*m.byJob.Load())[j.Name]
 		index := snapshot.TableIndex(fsm.WatchKey{Table: fsm.TableJobAllocations, Key: j.Name})
-		if c.index != index || (!c.retryAt.IsZero() && !now.Before(c.retryAt)) {
+		retryDue := !c.retryAt.IsZero() && !now.Before(c.retryAt)
+		if c.index != index || retryDue {
 			c = m.compare(ctx, snapshot, j)
 			c.index = index
 		}
@@ -135,8 +139,9 @@ func copiesToCompare(snapshot *fsm.Snapshot, j *api.Job) (queries []nodeQuery) {
 	running := map[string]int{} // by image
 	for row := range snapshot.JobRows(j.Name) {
 		t, n := j.Task(row.Task), snapshot.Node(row.Node)
+		nodeReady := n != nil && n.Status == api.NodeReady
 		switch {
-		case row.Phase != api.PhaseRunning || n == nil || n.Status != api.NodeReady:
+		case row.Phase != api.PhaseRunning || !nodeReady:
 			continue
 		case row.Version != j.Version || t == nil:
 			return nil

@@ -15,7 +15,9 @@ import (
 // NeededImages implements rpc.Dispatcher. Any server can serve the request from its local state.
 func (s *Service) NeededImages(ctx context.Context, q *rpc.ImageQuery) (*rpc.ImageAnswer, error) {
 	snapshot := s.replica.Snapshot()
-	if _, _, known := s.replica.LeaderInfo(); !known || snapshot.Epoch() != q.Epoch || snapshot.Index() < q.Index {
+	_, _, hasLeader := s.replica.LeaderInfo()
+	caughtUp := snapshot.Epoch() == q.Epoch && snapshot.Index() >= q.Index
+	if !hasLeader || !caughtUp {
 		return nil, api.Errorf(api.CodeUnavailable, "server %s may have stale state", s.replica.Name())
 	}
 	images, err := s.index.get(ctx, s.replica.Machine())

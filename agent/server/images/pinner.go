@@ -79,11 +79,12 @@ func (p pinner) pinField(j *api.Job, t *api.Task, field *api.ImageField) (archit
 		}
 	}
 	image := p.snapshot.ResolveImage(j.RootNamespace(), ref)
-	coming := slices.IndexFunc(p.built, func(b api.BuiltImage) bool { return b.Digest == ref.Digest })
-	if image == nil && ref.Digest != "" && coming >= 0 && p.purpose != ForSubmit {
-		return p.built[coming].Architecture, nil
-	}
 	if image == nil {
+		i := slices.IndexFunc(p.built, func(b api.BuiltImage) bool { return b.Digest == ref.Digest })
+		awaitsUpload := ref.Digest != "" && i >= 0
+		if awaitsUpload && p.purpose != ForSubmit {
+			return p.built[i].Architecture, nil
+		}
 		return "", fmt.Errorf("image %s not found in namespace %s: upload it with 'cube image push%s', or check 'cube image list'", ref, j.RootNamespace(), api.NamespaceFlag(string(j.RootNamespace())))
 	}
 	ref.Digest = image.Digest()

@@ -33,7 +33,8 @@ func (s *Service) replicateToMajority(ctx context.Context, set rpc.BlobSet) erro
 	return s.onMajority(ctx, func(ctx context.Context, p rpc.ImagePeer) error { return p.ReplicateBlobs(ctx, set) })
 }
 
-// onMajority calls the other voters, and returns once those that can store the image make a majority with this one.
+// onMajority calls the other voters. It returns once a majority of all voters has succeeded. This server counts as a
+// success without a call.
 func (s *Service) onMajority(ctx context.Context, call func(context.Context, rpc.ImagePeer) error) error {
 	voters := slices.DeleteFunc(slices.Clone(s.replica.Servers()), func(p raft.Server) bool {
 		return p.Suffrage != raft.Voter
@@ -62,7 +63,10 @@ func (s *Service) onMajority(ctx context.Context, call func(context.Context, rpc
 	for range voters {
 		if err := <-results; err != nil {
 			failure = err
-		} else if copies++; copies == majority {
+			continue
+		}
+		copies++
+		if copies == majority {
 			return ctx.Err()
 		}
 	}
@@ -85,12 +89,15 @@ func (s *Service) ReplicateBlobs(ctx context.Context, set rpc.BlobSet) error {
 		}
 	}
 	missing, err := s.leaseBlobs(ctx, set)
+	if err != nil {
+		return err
+	}
 	for _, b := range missing {
-		if err == nil {
-			err = s.ensureBlob(ctx, set.Namespace, b.Blob)
+		if err := s.ensureBlob(ctx, set.Namespace, b.Blob); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 // OpenLocalBlob implements rpc.ImagePeer.
@@ -135,6 +142,7 @@ func (s *Service) fetchBlob(ctx context.Context, namespace string, b api.Blob, f
 		case "", api.CodeTooLarge:
 			return err
 		case api.CodeNotFound:
+			continue
 		default:
 			failure = api.Errorf(api.CodeUnavailable, "failed to copy layer %s from server %s: %v",
 				api.ShortDigest(b.Digest), s.replica.ServerName(string(p.ID)), err)
@@ -197,12 +205,14 @@ func (s *Service) CheckImagesWithout(ctx context.Context, id raft.ServerID) erro
 			}
 			asked[key] = true
 			has, err := s.peerHasBlob(ctx, id, key)
-			switch {
-			case err != nil && ctx.Err() == nil && !s.aliveInGossip(id):
-				return nil
-			case err != nil:
+			if err != nil {
+				peerDown := ctx.Err() == nil && !s.aliveInGossip(id)
+				if peerDown {
+					return nil
+				}
 				return api.Errorf(api.CodeConflict, "cannot check whether server %s has the last copy of an image (%v): try again", s.replica.ServerName(string(id)), err)
-			case has:
+			}
+			if has {
 				return api.Errorf(api.CodeConflict, "server %s may have the last copy of image %s in namespace %s. Try again when 'cube image list' no longer shows it as incomplete, or delete the image",
 					s.replica.ServerName(string(id)), api.ShortDigest(image.Digest()), image.Namespace)
 			}
@@ -222,7 +232,8 @@ func (s *Service) peerHasBlob(ctx context.Context, id raft.ServerID, key imagest
 	stream, err := s.imagePeer(id).OpenLocalBlob(ctx, key.Namespace, key.Digest)
 	if api.CodeOf(err) == api.CodeNotFound {
 		return false, nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return false, err
 	}
 	stream.Close()

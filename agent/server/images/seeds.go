@@ -36,7 +36,8 @@ func (p pinner) pinnedSeed(j *api.Job, r *api.VolumeRequest) (*api.Seed, error) 
 	})
 	s := p.snapshot.Job(j.Name).SeedOf(r.Source)
 	if i >= 0 {
-		if p.purpose == ForSubmit && s.Digest != p.built[i].Base && s.Digest != p.built[i].Digest {
+		changedMeanwhile := s.Digest != p.built[i].Base && s.Digest != p.built[i].Digest
+		if p.purpose == ForSubmit && changedMeanwhile {
 			return nil, fmt.Errorf("somebody else has just deployed %.80q: run the command again", s.Source)
 		}
 		s = api.Seed{Source: r.Seed.Source, File: p.built[i].File, Digest: p.built[i].Digest, Use: p.built[i].Use}
@@ -55,8 +56,10 @@ func (p pinner) pinnedSeed(j *api.Job, r *api.VolumeRequest) (*api.Seed, error) 
 // seedImage returns nil unless the image exists, and has the form of a seed.
 func seedImage(snapshot *fsm.Snapshot, namespace api.Root, digest string) *api.Image {
 	image := snapshot.Image(fsm.ImageKey{Namespace: namespace, Digest: digest})
-	if image == nil || image.Architecture != api.ArtifactArchitecture || len(image.Layers) != 2 ||
-		image.Layers[0].Size > seed.MaxListingBytes {
+	if image == nil || image.Architecture != api.ArtifactArchitecture {
+		return nil
+	}
+	if len(image.Layers) != 2 || image.Layers[0].Size > seed.MaxListingBytes {
 		return nil
 	}
 	return image

@@ -129,7 +129,10 @@ func (s *Service) runsOther(ctx context.Context, snapshot *fsm.Snapshot, u *tagU
 	q.Copies = true
 	other := func(c model.ImageCopy) bool { return !slices.Contains(c.Digests, digest) }
 	for row := range snapshot.JobRows(u.job.Name) {
-		if row.Task != u.task.Name || !row.Live() || asked[row.Node] {
+		if row.Task != u.task.Name || !row.Live() {
+			continue
+		}
+		if asked[row.Node] {
 			continue
 		}
 		asked[row.Node] = true

@@ -19,8 +19,11 @@ func (s *Service) checkWrittenPins(ctx context.Context, jobs []*api.Job) error {
 	for _, j := range jobs {
 		for _, t := range j.Tasks {
 			for _, image := range t.ImageNames() {
+				if !j.NoHost || !api.IsPinned(*image) {
+					continue
+				}
 				u := &tagUse{job: j, task: t, image: image}
-				if !j.NoHost || !api.IsPinned(*image) || u.isResolved(ctx, s.replica.Snapshot()) {
+				if u.isResolved(ctx, s.replica.Snapshot()) {
 					continue
 				}
 				if _, pin := api.CutLocalPin(*image); pin != "" {
@@ -67,7 +70,10 @@ func (u *tagUse) isResolved(ctx context.Context, snapshot *fsm.Snapshot) bool {
 		own := j.RootNamespace() == u.job.RootNamespace()
 		promotable := api.ShortName(j.Name) == api.ShortName(u.job.Name) &&
 			api.PermissionsFrom(ctx).Allows(api.CapRun, j.Namespace())
-		if (own || promotable) && slices.ContainsFunc(snapshot.Versions(j.Name), has) {
+		if !own && !promotable {
+			continue
+		}
+		if slices.ContainsFunc(snapshot.Versions(j.Name), has) {
 			return true
 		}
 	}

@@ -119,9 +119,9 @@ func (r imageReader) assumed() *api.ImageFacts {
 // askNodes only pulls if the check at the instance's start would come too late.
 func (r imageReader) askNodes(ctx context.Context, pinned bool) (*api.ImageFacts, error) {
 	nodes, running := r.nodes()
-	// The task has yet to get its automatic volumes, which the current version has.
-	stopsFirst := running != nil && (r.task.StopsFirst(r.job.Type) != "" || (r.job.AutoVolumes && r.before.KeepsData()))
-	needed := r.purpose == ForSubmit && r.changed() && (stopsFirst || r.job.AutoVolumes)
+	stopsFirst := running != nil && r.stopsFirst()
+	checkedTooLate := stopsFirst || r.job.AutoVolumes
+	needed := r.purpose == ForSubmit && r.changed() && checkedTooLate
 	if len(nodes) == 0 {
 		if needed && stopsFirst && !r.service.dispatcher.Reaches(running) {
 			return nil, api.Errorf(api.CodeConflict, "task %q would stop for an image that no node can read now, so nothing was changed: see 'cube node status %s'", r.task.Name, running.Name)
@@ -133,6 +133,7 @@ func (r imageReader) askNodes(ctx context.Context, pinned bool) (*api.ImageFacts
 	case err == nil:
 		return facts, nil
 	case !needed, api.CodeOf(err) == api.CodeNotSupported:
+		return r.assumed(), nil
 	case errors.Is(err, errPulling):
 		return nil, &PendingPull{reader: r, node: nodes[0]}
 	case stopsFirst:
@@ -141,10 +142,22 @@ func (r imageReader) askNodes(ctx context.Context, pinned bool) (*api.ImageFacts
 	return r.assumed(), nil
 }
 
+// stopsFirst reports whether an update stops the task's instance before it starts the new one.
+func (r imageReader) stopsFirst() bool {
+	if r.task.StopsFirst(r.job.Type) != "" {
+		return true
+	}
+	// The submitted task doesn't have its automatic volumes yet, so look at the current version.
+	return r.job.AutoVolumes && r.before.KeepsData()
+}
+
 // askInTurn tries the cheap ways first.
 func (r imageReader) askInTurn(ctx context.Context, nodes []*api.Node, pinned, pull bool) (*api.ImageFacts, error) {
 	facts, err := r.ask(ctx, nodes, model.FromNode)
-	if err != nil && pinned && r.changed() {
+	if err == nil {
+		return facts, nil
+	}
+	if pinned && r.changed() {
 		facts, err = r.ask(ctx, nodes[:1], model.FromRegistry)
 	}
 	if err != nil && pull {

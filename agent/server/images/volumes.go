@@ -79,24 +79,34 @@ func refuseTask(j *api.Job, t *api.Task, why string) error {
 func addVolumes(j, current *api.Job) (warnings []api.Problem, _ error) {
 	for _, t := range j.Tasks {
 		for _, path := range t.Undeclared(t.ImageVolumes) {
-			was := current.Task(t.Name)
-			switch near := t.Misplaced(path); {
-			case near == nil:
-			case near.Backup != nil && near.Contains(path):
-				return nil, refuseTask(j, t, wording.VolumeEscapesBackups(t.Image, path, near))
-			case was == nil || !slices.Contains(was.ImageVolumes, path):
-				warnings = append(warnings, wording.VolumeBesideVolume(j.Name, t.Name, path, near))
+			if near := t.Misplaced(path); near != nil {
+				if near.Backup != nil && near.Contains(path) {
+					return nil, refuseTask(j, t, wording.VolumeEscapesBackups(t.Image, path, near))
+				}
+				if isNewImageVolume(current.Task(t.Name), path) {
+					warnings = append(warnings, wording.VolumeBesideVolume(j.Name, t.Name, path, near))
+				}
 			}
-			name := api.VolumeNameAt(t.Name, path)
-			for n := 2; hasVolume(j, name); n++ {
-				name = api.VolumeNameAt(t.Name, fmt.Sprint(path, "-", n))
-			}
-			t.Volumes = append(slices.Clip(t.Volumes), api.VolumeRequest{Name: name, Source: name,
-				Destination: path, Access: api.AccessSingleWriter, PerInstance: true})
-			slices.SortFunc(t.Volumes, func(a, b api.VolumeRequest) int { return cmp.Compare(a.Name, b.Name) })
+			addVolume(j, t, path)
 		}
 	}
 	return warnings, j.Validate()
+}
+
+// isNewImageVolume reports whether the task's current image has no VOLUME at path. current is nil for a new task.
+func isNewImageVolume(current *api.Task, path string) bool {
+	return current == nil || !slices.Contains(current.ImageVolumes, path)
+}
+
+// addVolume mounts a new volume at path, under a name that the job doesn't use yet.
+func addVolume(j *api.Job, t *api.Task, path string) {
+	name := api.VolumeNameAt(t.Name, path)
+	for n := 2; hasVolume(j, name); n++ {
+		name = api.VolumeNameAt(t.Name, fmt.Sprint(path, "-", n))
+	}
+	t.Volumes = append(slices.Clip(t.Volumes), api.VolumeRequest{Name: name, Source: name,
+		Destination: path, Access: api.AccessSingleWriter, PerInstance: true})
+	slices.SortFunc(t.Volumes, func(a, b api.VolumeRequest) int { return cmp.Compare(a.Name, b.Name) })
 }
 
 func hasVolume(j *api.Job, name string) bool {

@@ -92,7 +92,8 @@ func (s *Store) beginWrite(k Key, at api.BlobUpload, check spaceCheck) (b *blob,
 			return nil, err
 		}
 	}
-	if b == nil || b.size != at.Size || b.offset != at.Offset {
+	resumable := b != nil && b.size == at.Size && b.offset == at.Offset
+	if !resumable {
 		return nil, api.Errorf(api.CodeConflict, "cannot resume the upload of layer %s at byte %d: push again",
 			api.ShortDigest(k.Digest), at.Offset)
 	}

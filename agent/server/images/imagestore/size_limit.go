@@ -59,9 +59,12 @@ func (s *Store) CheckShare(namespace string, missing []api.BlobUpload) error {
 func (s *Store) checkShare(namespace string, needed int64) error {
 	own := s.usedBy(namespace)
 	capacity, err := s.capacity()
-	fits := share.Hard(capacity).UnlessSingleTeam(api.RootNamespace(namespace))
-	if err != nil || needed == 0 || fits(own, s.used, needed) {
+	if err != nil {
 		return err
+	}
+	fits := share.Hard(capacity).UnlessSingleTeam(api.RootNamespace(namespace))
+	if needed == 0 || fits(own, s.used, needed) {
+		return nil
 	}
 	return api.Errorf(api.CodeTooLarge, "the image store is full for namespace %s: it uses %s and needs %s more, which leaves too little for other namespaces", namespace, api.FormatBytes(own), api.FormatBytes(needed))
 }

@@ -57,8 +57,10 @@ func (s *Store) Sweep(roots func() (Roots, error)) error {
 	restored := s.epoch != nil && *s.epoch != r.Epoch
 	s.epoch = new(r.Epoch)
 	for k, b := range s.blobs {
+		if b.writing || b.lease > leases {
+			continue
+		}
 		switch {
-		case b.writing || b.lease > leases:
 		case b.complete() && r.Blobs[k]:
 			b.until = time.Time{}
 		case b.complete() && restored:

@@ -78,7 +78,11 @@ func (s *Service) machineWithCode(ctx context.Context, l *replica.Leadership,
 	for {
 		added := waiting.added.Wait()
 		m, receipt := waiting.find(code, time.Now())
-		if m != nil || len(s.replica.OtherVoters()) == 0 || !time.Now().Before(complete) {
+		if m != nil {
+			return m, receipt, nil
+		}
+		listComplete := len(s.replica.OtherVoters()) == 0 || !time.Now().Before(complete)
+		if listComplete {
 			return m, receipt, nil
 		}
 		if !signal.Wait(ctx, added, complete) {

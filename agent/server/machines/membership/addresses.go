@@ -31,10 +31,13 @@ func (s *Service) formerAddress() string {
 	return ""
 }
 
-// learnAddress notes the address by which an accepted machine has joined this server. Only a server's word counts.
+// learnAddress notes the address by which an accepted machine has joined this server. It only trusts servers.
 func (s *Service) learnAddress(a *model.Applicant) {
+	if a.Role != api.RoleServer || a.Receiver != s.replica.ID() {
+		return
+	}
 	relayed := a.Dialed == a.Address
-	if a.Role != api.RoleServer || a.Receiver != s.replica.ID() || relayed || !s.replica.Addresses().Learns() {
+	if relayed || !s.replica.Addresses().Learns() {
 		return
 	}
 	_, _, led := s.replica.LeaderInfo()
@@ -57,7 +60,12 @@ func (s *Service) raftAddress() string {
 	holder := slices.IndexFunc(config, func(c raft.Server) bool { return string(c.Address) == external })
 	useful := s.replica.Addresses().Record().Reached &&
 		slices.ContainsFunc(config, func(c raft.Server) bool { return isPublic(string(c.Address)) })
-	if len(config) > 1 && ((holder < 0 && useful) || (holder >= 0 && string(config[holder].ID) == s.replica.ID())) {
+	if len(config) <= 1 {
+		return s.replica.Address()
+	}
+	adopts := holder < 0 && useful
+	alreadyHolds := holder >= 0 && string(config[holder].ID) == s.replica.ID()
+	if adopts || alreadyHolds {
 		return external
 	}
 	return s.replica.Address()
@@ -86,15 +94,21 @@ func (s *Service) AddProblems(_ context.Context, list []api.Problem) []api.Probl
 	snapshot, now := s.replica.Snapshot(), s.replica.Time()
 	_, _, hasLeader := s.replica.LeaderInfo()
 	for key := range snapshot.MemberKeys() {
+		if key.Revoked || key.Leaving {
+			continue
+		}
+		if !hasLeader || now.Sub(key.AcceptedAt) < JoinTime {
+			continue
+		}
 		switch {
-		case !hasLeader || key.Revoked || key.Leaving || now.Sub(key.AcceptedAt) < JoinTime:
 		case key.Role == api.RoleClient:
 			if snapshot.Node(key.ID) == nil && s.roster.Node(key.ID) == api.MemberAlive {
 				list = append(list, wording.UnregisteredNodeProblem(key.Name))
 			}
 		case !s.replica.InConfiguration(key.ID):
 			m, seen := s.roster.Server(key.ID)
-			if seen && m.Status != api.MemberLeft && !m.HasState && s.peers.WhyIncompatible(key.ID) == "" {
+			waitsToJoin := seen && m.Status != api.MemberLeft && !m.HasState
+			if waitsToJoin && s.peers.WhyIncompatible(key.ID) == "" {
 				at := strings.Join(m.RPCAddrs(), " or ")
 				list = append(list, wording.UnreachableServerProblem(key.Name, at))
 			}

@@ -63,15 +63,17 @@ func (s *Service) answerQuery(p identity.Peer, q generation.Query) generation.An
 	key := generation.KeyOf(p)
 	answer := s.cfg.Generations.Judge(key, q.Claim)
 	_, _, led := s.replica.LeaderInfo()
-	switch {
-	case key == generation.KeyOf(s.credentials.Self()):
+	if key == generation.KeyOf(s.credentials.Self()) {
 		answer.Status = generation.Copy
 		answer.Known.Address = address.Of(s.replica.Address())
-	case answer.Status == generation.Copy:
-	case !q.Waiting && answer.Known.Address != q.Claim.Address && s.probeSessions(p):
-		answer.Status = generation.Undecided
-	case !led:
-		answer.Status = generation.Leaderless
+	}
+	if answer.Status != generation.Copy {
+		claimsNewAddress := !q.Waiting && answer.Known.Address != q.Claim.Address
+		if claimsNewAddress && s.probeSessions(p) {
+			answer.Status = generation.Undecided
+		} else if !led {
+			answer.Status = generation.Leaderless
+		}
 	}
 	if q.Waiting || answer.Status == generation.Copy {
 		s.noteCopy(p, q.Claim.Address)
@@ -124,7 +126,8 @@ func (s *Service) withCheckIn(p identity.Peer, h session.Hello, next session.Cal
 			return next(ctx, method, body)
 		}
 		var in generation.CheckIn
-		if (!isServer && len(body) > generation.MaxClaim) || json.Unmarshal(body, &in) != nil {
+		tooLarge := !isServer && len(body) > generation.MaxClaim
+		if tooLarge || json.Unmarshal(body, &in) != nil {
 			return nil, api.Errorf(api.CodeInvalid, "invalid check-in")
 		}
 		if answer := s.cfg.Generations.Judge(key, in.Claim); !isServer && s.contests(p, h, answer, in.Claim) {

@@ -47,7 +47,8 @@ func (s *Service) serveJoin(ctx context.Context, conn *identity.Conn) {
 	}
 	conn.SetDeadline(time.Now().Add(joinIOTimeout))
 	_ = json.NewEncoder(conn).Encode(answer) // the machine retries if this fails
-	if member != nil && answer.Credentials != nil && answer.Receipt == nil {
+	renewed := answer.Credentials != nil && answer.Receipt == nil
+	if member != nil && renewed {
 		s.auditRenewal(ctx, member, conn)
 	}
 }
@@ -77,7 +78,9 @@ func (s *Service) join(ctx context.Context, a *model.Applicant) (*model.JoinAnsw
 	if err := s.checkApplicant(a); err != nil {
 		return nil, err
 	}
-	if answer, err := s.renewMember(a); (err == nil && a.Ticket == nil) || api.CodeOf(err) == api.CodeForbidden {
+	answer, err := s.renewMember(a)
+	onlyRenews := err == nil && a.Ticket == nil
+	if onlyRenews || api.CodeOf(err) == api.CodeForbidden {
 		return answer, err
 	}
 	select {
@@ -141,7 +144,10 @@ func (s *Service) Admit(_ context.Context, a *model.Applicant) (*model.JoinAnswe
 // receiptFor returns nil unless a user has entered the code that the machine shows now.
 func (s *Service) receiptFor(a *model.Applicant) []byte {
 	m, err := s.memberWithKey(a.Role, a.ID, a.PublicKey)
-	if err != nil || m == nil || m.Admission == nil || !bytes.Equal(m.Admission.Ticket, a.Ticket) {
+	if err != nil || m == nil {
+		return nil
+	}
+	if m.Admission == nil || !bytes.Equal(m.Admission.Ticket, a.Ticket) {
 		return nil
 	}
 	return m.Admission.Receipt

@@ -83,7 +83,8 @@ func (s *Service) WatchMembers(ctx context.Context) error {
 		snapshot := s.replica.Snapshot()
 		s.RenewOwnCertificate()
 		// Most changes just add a member, which doesn't affect the other connections.
-		if snapshot.Trust() != trust || snapshot.RevokedMembers() != revoked || !time.Now().Before(next) {
+		trustChanged := snapshot.Trust() != trust || snapshot.RevokedMembers() != revoked
+		if trustChanged || !time.Now().Before(next) {
 			trust, revoked = snapshot.Trust(), snapshot.RevokedMembers()
 			next = time.Now().Add(MemberCheckInterval)
 			for _, c := range s.memberConns.list() {
@@ -144,7 +145,11 @@ func (s *Service) onlyFromPeer(id string, next session.Handler) session.Handler 
 func (s *Service) FindMemberKey(role api.Role, text string) (*api.MemberKey, error) {
 	var found []*api.MemberKey
 	for m := range s.replica.Snapshot().MemberKeys() {
-		if m.Role == role && !m.Revoked && text != "" && (m.Name == text || strings.HasPrefix(m.ID, text)) {
+		if m.Role != role || m.Revoked {
+			continue
+		}
+		named := m.Name == text || strings.HasPrefix(m.ID, text)
+		if text != "" && named {
 			found = append(found, m)
 		}
 	}

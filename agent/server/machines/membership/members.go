@@ -45,16 +45,22 @@ func (s *Service) Members(context.Context) ([]api.Member, error) {
 	snapshot := s.replica.Snapshot()
 	// Hide agents that have been removed from the cluster but are still listed in gossip.
 	out := slices.DeleteFunc(s.cfg.Gossip.Members(), func(m api.Member) bool {
-		if key := snapshot.MemberKey(m.ID); key != nil && key.Revoked && m.Role == api.RoleClient {
+		key := snapshot.MemberKey(m.ID)
+		revoked := key != nil && key.Revoked
+		if revoked && m.Role == api.RoleClient {
 			return true
 		}
+		if leader.ID == "" || m.Status != api.MemberFailed {
+			return false
+		}
 		_, isPeer := voters[m.ID]
-		return leader.ID != "" && m.Status == api.MemberFailed && !isPeer && snapshot.Node(m.NodeID) == nil
+		return !isPeer && snapshot.Node(m.NodeID) == nil
 	})
 	for i := range out {
 		if n := snapshot.Node(out[i].ID); n != nil { // in gossip, a node can use any name
 			out[i].Name = n.Name
-			if out[i].Status == api.MemberFailed && n.BehindNAT() && n.Status == api.NodeReady {
+			readyBehindNAT := n.BehindNAT() && n.Status == api.NodeReady
+			if out[i].Status == api.MemberFailed && readyBehindNAT {
 				out[i].Status = api.MemberAlive // Gossip may not get through, but the node's session does.
 			}
 		}

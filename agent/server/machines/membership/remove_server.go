@@ -30,7 +30,8 @@ func (s *Service) RemovePeer(ctx context.Context, id string, r api.ServerRemoval
 	}
 	var found []raft.Server
 	for _, peer := range s.replica.Servers() {
-		if string(peer.Address) == id || (id != "" && strings.HasPrefix(string(peer.ID), id)) {
+		hasIDPrefix := id != "" && strings.HasPrefix(string(peer.ID), id)
+		if string(peer.Address) == id || hasIDPrefix {
 			found = append(found, peer)
 		}
 	}

@@ -37,7 +37,10 @@ func newRenewal(version uint64, expires time.Time) renewal {
 // due reports whether the certificate needs to be renewed. It returns false if this server's state is older than the
 // certificate, so that no member reverts to an old root CA.
 func (r renewal) due(k *keyring.Keys, now time.Time) bool {
-	return r.version < k.Trust.Version || (r.version == k.Trust.Version && r.expiring(now))
+	if r.version < k.Trust.Version {
+		return true
+	}
+	return r.version == k.Trust.Version && r.expiring(now)
 }
 
 func (r renewal) expiring(now time.Time) bool {
@@ -48,7 +51,10 @@ func (r renewal) expiring(now time.Time) bool {
 // needsCertificate reports whether a due renewal takes more than the gossip keys. Dropping a key always does: the
 // version in the certificate keeps a server with older state from bringing that key back.
 func (r renewal) needsCertificate(k *keyring.Keys, now time.Time) bool {
-	if r.keys == nil || r.expiring(now) || len(k.Gossip) == 1 || !bytes.Equal(r.keys.Trust.Root, k.Trust.Root) {
+	if r.keys == nil || r.expiring(now) {
+		return true
+	}
+	if len(k.Gossip) == 1 || !bytes.Equal(r.keys.Trust.Root, k.Trust.Root) {
 		return true
 	}
 	return slices.ContainsFunc(r.keys.Gossip, func(old []byte) bool {
@@ -74,8 +80,10 @@ func (s *Service) RenewOwnCertificate() {
 	self := s.credentials.Self()
 	now := s.replica.Time()
 	k, err := s.keyring.Keys()
-	if err != nil || self.Version > k.Trust.Version ||
-		(!s.signer.own.due(k, now) && self.Expires.Equal(s.signer.ownExpires)) {
+	if err != nil || self.Version > k.Trust.Version {
+		return
+	}
+	if !s.signer.own.due(k, now) && self.Expires.Equal(s.signer.ownExpires) {
 		return
 	}
 	credentials, err := k.Issue(&api.MemberKey{ID: self.ID, Role: self.Role, Name: s.replica.Name(),

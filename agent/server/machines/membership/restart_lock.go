@@ -74,7 +74,10 @@ func (s *Service) Progress(ctx context.Context, index *uint64) (*model.ServerPro
 		applied := s.replica.Watch(fsm.WatchKey{Table: fsm.TableAny})
 		leader, _, _ := s.replica.LeaderInfo()
 		p := &model.ServerProgress{Boot: s.replica.Boot(), Leader: leader.ID, Index: s.replica.Snapshot().Index()}
-		if p.Index >= *index || !time.Now().Before(deadline) || !signal.Wait(ctx, applied, deadline) {
+		if p.Index >= *index {
+			return p, nil
+		}
+		if !time.Now().Before(deadline) || !signal.Wait(ctx, applied, deadline) {
 			return p, nil
 		}
 	}
@@ -83,7 +86,8 @@ func (s *Service) Progress(ctx context.Context, index *uint64) (*model.ServerPro
 // checkLockIsFree returns an error if a server other than the requester still holds the restart lock.
 func checkLockIsFree(last fsm.RestartLock, asking string, servers []checkedServer, now int64) error {
 	i := slices.IndexFunc(servers, func(c checkedServer) bool { return c.id == last.Server })
-	if i < 0 || last.Server == asking || now >= last.Expires {
+	held := i >= 0 && now < last.Expires
+	if !held || last.Server == asking {
 		return nil
 	}
 	if holder := servers[i]; holder.problem != "" || holder.boot == last.Boot {
@@ -102,11 +106,12 @@ func checkMajorityRemains(asking string, servers []checkedServer) error {
 			continue
 		}
 		voters++
-		switch {
-		case c.id == asking:
-		case c.problem == "":
+		if c.id == asking {
+			continue
+		}
+		if c.problem == "" {
 			healthy++
-		default:
+		} else {
 			problems = append(problems, c.name+" "+c.problem)
 		}
 	}

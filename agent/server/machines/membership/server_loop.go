@@ -124,7 +124,9 @@ func (m *serverLoop) unfinishedRemoval() *members.Change {
 		}
 		id := raft.ServerID(key.ID)
 		listed := slices.ContainsFunc(config, func(c raft.Server) bool { return c.ID == id })
-		if (key.Revoked && listed) || (key.Leaving && !key.Revoked) {
+		awaitsRemoval := key.Revoked && listed
+		awaitsRevocation := key.Leaving && !key.Revoked
+		if awaitsRemoval || awaitsRevocation {
 			return &members.Change{Server: raft.Server{ID: id}, Remove: true, Reason: "its key is being revoked"}
 		}
 	}
@@ -137,19 +139,27 @@ func (m *serverLoop) unfinishedRemoval() *members.Change {
 func (m *serverLoop) verifiedServers() (servers []members.MemberState, retry time.Time) {
 	snapshot := m.Machine.Snapshot()
 	for _, s := range m.Roster.Servers() {
-		switch key := snapshot.MemberKey(s.ID); {
-		case s.Status != api.MemberAlive || s.ID == m.Self:
-		case key == nil || key.Role != api.RoleServer || key.Leaving || key.Revoked || !m.Compatible(s):
+		if s.Status != api.MemberAlive || s.ID == m.Self {
+			servers = append(servers, s)
 			continue
-		default:
-			s.RPCAddr = m.verifiedAddress(s)
-			if s.RPCAddr == "" {
-				retry = time.Now().Add(configurationRetry)
-				continue
-			}
-			if at := m.externalRetry[s.ID]; at.After(time.Now()) {
-				retry = api.Earliest(retry, at)
-			}
+		}
+		key := snapshot.MemberKey(s.ID)
+		if key == nil || key.Role != api.RoleServer {
+			continue
+		}
+		if key.Leaving || key.Revoked {
+			continue
+		}
+		if !m.Compatible(s) {
+			continue
+		}
+		s.RPCAddr = m.verifiedAddress(s)
+		if s.RPCAddr == "" {
+			retry = time.Now().Add(configurationRetry)
+			continue
+		}
+		if at := m.externalRetry[s.ID]; at.After(time.Now()) {
+			retry = api.Earliest(retry, at)
 		}
 		servers = append(servers, s)
 	}
@@ -168,8 +178,8 @@ func (m *serverLoop) verifiedAddress(s members.MemberState) string {
 	candidates := s.RPCAddrs()
 	if slices.Contains(candidates, current) {
 		s.RPCAddr = candidates[0]
-		if isPublic(current) || !isPublic(s.RPCAddr) ||
-			time.Now().Before(m.externalRetry[s.ID]) {
+		offersPublic := !isPublic(current) && isPublic(s.RPCAddr)
+		if !offersPublic || time.Now().Before(m.externalRetry[s.ID]) {
 			return current
 		}
 		if m.Greet(s) == nil {

@@ -45,7 +45,8 @@ func (s *Service) trustStatus(snapshot *fsm.Snapshot) (*api.TrustStatus, error) 
 		} else {
 			out.Clients++
 		}
-		if !s.online(m) || (m.Role == api.RoleServer && !s.replica.InConfiguration(m.ID)) {
+		outsideRaft := m.Role == api.RoleServer && !s.replica.InConfiguration(m.ID)
+		if !s.online(m) || outsideRaft {
 			out.Offline = append(out.Offline, m.Public())
 		}
 	}

@@ -29,8 +29,10 @@ func DrainStatus(s *fsm.Snapshot, n *api.Node) *api.DrainStatus {
 	}
 	for row := range s.NodeRows(n.ID) {
 		job := s.Job(row.Job)
-		if row.Live() && job != nil && n.Drain.Drains(job.Type) &&
-			!n.KeepsForReboot(s.JobVersion(row.Job, row.Version), row.Task) {
+		if !row.Live() || job == nil {
+			continue
+		}
+		if n.Drain.Drains(job.Type) && !n.KeepsForReboot(s.JobVersion(row.Job, row.Version), row.Task) {
 			out.Left = append(out.Left, drainProgress(s, job, &row))
 		}
 	}

@@ -25,9 +25,11 @@ func (o *engineOutages) advance(nodes iter.Seq2[*api.Node, api.Resources], now t
 	next time.Time) {
 	down, up := map[string][]string{}, map[string]int{} // by driver
 	for n := range nodes {
+		if n.Status == api.NodeDown || n.EngineLost() {
+			continue
+		}
 		for name, d := range n.Drivers {
 			switch {
-			case n.Status == api.NodeDown || n.EngineLost():
 			case d.Fault.Outage():
 				down[name] = append(down[name], n.ID)
 			case d.Healthy:

@@ -148,7 +148,10 @@ func (l *Liveness) stepDownIfUnreachable(now time.Time) bool {
 // isSilentServer reports whether the node's agent is also a server, and that server doesn't report to the leader.
 func (l *Liveness) isSilentServer(node string, now time.Time) bool {
 	m := l.Machine.Snapshot().MemberKey(l.Roster.ServerOn(node)) // Any node can invent a server in gossip.
-	return m != nil && m.Role == api.RoleServer && !m.Revoked && !l.Directory.Reporting(m.ID, now)
+	if m == nil || m.Role != api.RoleServer {
+		return false
+	}
+	return !m.Revoked && !l.Directory.Reporting(m.ID, now)
 }
 
 // GracePeriods defines how long a node can be out of contact before it is marked as down.

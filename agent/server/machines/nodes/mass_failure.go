@@ -39,13 +39,15 @@ func (h *massFailureDetector) check(now time.Time, up, due, soon int) (until tim
 	}
 	h.recent = kept
 	total := up + recent
-	if h.recovering && (soon == 0 || !now.Before(h.until)) {
+	if h.recovering {
+		if soon != 0 && now.Before(h.until) {
+			return h.until
+		}
 		h.recovering = false
 		h.until = time.Time{}
 	}
 	minority := total < massFailureMinNodes || 2*(soon+recent) <= total
 	switch {
-	case h.recovering:
 	case minority && soon > 0 && now.Before(h.until):
 		// Nodes don't all reconnect at the same moment when the network comes back.
 		h.recovering = true

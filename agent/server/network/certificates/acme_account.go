@@ -80,10 +80,15 @@ func (a *Authority) register(ctx context.Context, client *acme.Client, account a
 // accountIsGone reports whether err means that the CA has lost or closed the account.
 func accountIsGone(err error) bool {
 	p, _ := errors.AsType[acme.Problem](err)
+	if p.Type == acme.ProblemTypeAccountDoesNotExist {
+		return true
+	}
 	// Errors from failed validations have a Resource. Their text can't be trusted, because the host's owner may control
 	// it.
-	return p.Type == acme.ProblemTypeAccountDoesNotExist ||
-		(p.Type == acme.ProblemTypeUnauthorized && p.Resource == nil && strings.Contains(p.Detail, "deactivated"))
+	if p.Resource != nil {
+		return false
+	}
+	return p.Type == acme.ProblemTypeUnauthorized && strings.Contains(p.Detail, "deactivated")
 }
 
 // forgetAccount makes the next attempt register a new account, unless a concurrent attempt has already replaced the

@@ -22,7 +22,8 @@ func (a *attempt) authorize(ctx context.Context, url string) error {
 		return err
 	}
 	authorization, err = a.client.PollAuthorization(ctx, a.account, authorization)
-	if err != nil && authorization.Status != acme.StatusPending && a.dns == nil {
+	challengeFailed := err != nil && authorization.Status != acme.StatusPending
+	if challengeFailed && a.dns == nil {
 		a.row.Method = otherMethod(a.row.Method)
 		return fmt.Errorf("%w: %w", errRetryable, err)
 	}

@@ -52,7 +52,8 @@ func (a *attempt) recordFailure(err error) error {
 		}
 	}
 	// Most rate limits apply to a single domain, and must not delay renewals for other domains.
-	if a.observed.outage != nil || (a.observed.limited && a.account.Location == "") {
+	registrationLimited := a.observed.limited && a.account.Location == ""
+	if a.observed.outage != nil || registrationLimited {
 		if err := a.loop.pause(latest(p.NextAttempt, p.RetryAfter), p.Problem); err != nil {
 			return err
 		}
@@ -71,10 +72,16 @@ func (a *attempt) recordFailure(err error) error {
 
 // orderIsDead reports whether the next attempt should start over instead of resuming the order.
 func (a *attempt) orderIsDead(err error) bool {
+	if a.row.Progress.Order == nil || errors.Is(err, errRetryable) {
+		return true
+	}
+	// Starting over after each failed download would use up the host's weekly certificate quota within minutes.
+	if a.issued {
+		return false
+	}
 	problem, _ := errors.AsType[acme.Problem](err)
 	temporary := a.observed.limited || problem.Status >= 500 || errors.Is(err, context.DeadlineExceeded)
-	// Starting over after each failed download would use up the host's weekly certificate quota within minutes.
-	return a.row.Progress.Order == nil || (!temporary && !a.issued) || errors.Is(err, errRetryable)
+	return !temporary
 }
 
 // detailOf returns the error detail from the CA, if err contains any.

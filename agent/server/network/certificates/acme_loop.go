@@ -94,8 +94,10 @@ func (l *ACMELoop) pass(ctx context.Context, g *errgroup.Group) (next time.Time,
 		busy[namespace]++
 	}
 	for _, a := range append(due, cleanups...) {
-		_, running := l.running[a.row.Host]
-		if running || len(l.running) == maxAttempts || busy[a.namespace()] == maxAttemptsPerNamespace {
+		if _, running := l.running[a.row.Host]; running {
+			continue
+		}
+		if len(l.running) == maxAttempts || busy[a.namespace()] == maxAttemptsPerNamespace {
 			continue
 		}
 		busy[a.namespace()]++

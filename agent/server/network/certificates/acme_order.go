@@ -87,7 +87,8 @@ func (a *attempt) newOrder(ctx context.Context) (acme.Order, error) {
 		}
 	}
 	order, err := a.client.NewOrder(ctx, a.account, request)
-	if err != nil && request.Replaces != "" && a.observed.outage == nil && !a.observed.limited {
+	rejected := err != nil && a.observed.outage == nil && !a.observed.limited
+	if rejected && request.Replaces != "" {
 		request.Replaces = "" // after a restore, the certificate may have been replaced already
 		return a.client.NewOrder(ctx, a.account, request)
 	}

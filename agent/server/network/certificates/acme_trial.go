@@ -46,7 +46,8 @@ func (a *Authority) Try(ctx context.Context, old *Authority, snapshot *fsm.Snaps
 		return fmt.Errorf("cannot use the CA: %w. Check directory and ca", err)
 	}
 	registered := snapshot.ACMEAccount(a.directory()).URL != ""
-	if registered && (a.EABKeyID == "" || a.binding() == old.binding()) {
+	newBinding := a.EABKeyID != "" && a.binding() != old.binding()
+	if registered && !newBinding {
 		return nil
 	}
 	if a.EABKeyID != "" {

@@ -21,7 +21,9 @@ func NewCustom(name string, r api.CertificateRequest, read SecretReader, cluster
 	now time.Time) (*fsm.CustomCertificate, error) {
 	chain, key := []byte(r.Chain), []byte(r.Key)
 	if r.CertificateSecrets != (api.CertificateSecrets{}) {
-		if r.Chain != "" || r.Key != "" || r.ChainSecret == "" || r.KeySecret == "" {
+		hasInline := r.Chain != "" || r.Key != ""
+		hasBothSecrets := r.ChainSecret != "" && r.KeySecret != ""
+		if hasInline || !hasBothSecrets {
 			return nil, errors.New("specify either a chain and a key, or the two secrets that contain them")
 		}
 		var err error

@@ -49,12 +49,15 @@ func (l *CustomLoop) refresh(snapshot *fsm.Snapshot, old *fsm.CustomCertificate)
 	if c.ChainSecret != "" {
 		l.followSecrets(snapshot, clusterKey, c)
 	}
-	if warning := expiryWarning(c, l.Now()); warning != "" && !c.Warned && len(snapshot.HostsUsing(c.Name)) > 0 {
+	warning := expiryWarning(c, l.Now())
+	warningDue := warning != "" && !c.Warned
+	if warningDue && len(snapshot.HostsUsing(c.Name)) > 0 {
 		c.Warned = true
 		update.Event = warning
 		l.Logger.Warn(wording.Reason(warning))
 	}
-	if samePair(&c.KeyPair, &old.KeyPair) && c.Problem == old.Problem && update.Event == "" {
+	unchanged := samePair(&c.KeyPair, &old.KeyPair) && c.Problem == old.Problem
+	if unchanged && update.Event == "" {
 		return nil
 	}
 	if err := l.Apply(update); api.CodeOf(err) != api.CodeConflict {

@@ -65,7 +65,8 @@ func txtRecord(c *dnszone.Client, r fsm.DNSRecord) dnszone.Record {
 
 func (a *attempt) createRecord(ctx context.Context, client *dnszone.Client, record fsm.DNSRecord) error {
 	old := a.row.Record
-	if old.Name == record.Name && old.Value == record.Value && !old.Created.IsZero() {
+	sameRecord := old.Name == record.Name && old.Value == record.Value
+	if sameRecord && !old.Created.IsZero() {
 		return nil
 	}
 	// An unconfirmed record may exist, and some providers reject duplicates. If the settings have changed, the old
@@ -148,11 +149,13 @@ func (l *ACMELoop) dueCleanups(snapshot *fsm.Snapshot, hosts []fsm.TLSHost,
 		usesDNS[h.Host] = l.Authority.allowedProvider(snapshot, h) != nil
 	}
 	for stored := range snapshot.ACMEHosts() {
-		switch {
-		case stored.Record.Name == "", stored.Progress.Order != nil && usesDNS[stored.Host]:
-		case stored.Record.NextDelete.After(now):
+		needed := stored.Progress.Order != nil && usesDNS[stored.Host]
+		if stored.Record.Name == "" || needed {
+			continue
+		}
+		if stored.Record.NextDelete.After(now) {
 			next = earliest(next, stored.Record.NextDelete)
-		default:
+		} else {
 			due = append(due, &attempt{loop: l, row: *stored, onlyCleanUp: true})
 		}
 	}

@@ -9,7 +9,10 @@ import (
 // providerOf returns the provider with the longest domain that contains host, or nil.
 func (a *Authority) providerOf(host string) (best *dnszone.Provider) {
 	for i, p := range a.DNS {
-		if dnszone.InDomain(host, p.Domain) && (best == nil || len(p.Domain) > len(best.Domain)) {
+		if !dnszone.InDomain(host, p.Domain) {
+			continue
+		}
+		if best == nil || len(p.Domain) > len(best.Domain) {
 			best = &a.DNS[i]
 		}
 	}
@@ -22,13 +25,18 @@ func (a *Authority) providerOf(host string) (best *dnszone.Provider) {
 // such as that of the mail server, so it isn't enough that a team was the first to claim a host.
 func (a *Authority) allowedProvider(snapshot *fsm.Snapshot, h fsm.TLSHost) *dnszone.Provider {
 	provider := a.providerOf(h.Host)
+	if provider == nil {
+		return nil
+	}
 	namespace := api.NamespaceOf(h.Job)
-	if provider == nil || h.Job == "" || api.IsPreview(namespace) { // An operator has chosen the host or its domain.
+	if h.Job == "" || api.IsPreview(namespace) { // An operator has chosen the host or its domain.
 		return provider
 	}
 	quota := snapshot.Quota(api.RootNamespace(namespace)).Quota
-	if (quota.Hosts == nil && namespace != api.DefaultNamespace) ||
-		quota.CheckClaim(api.RouteClaim{Job: h.Job, Host: h.Host}) != nil {
+	if quota.Hosts == nil && namespace != api.DefaultNamespace {
+		return nil
+	}
+	if quota.CheckClaim(api.RouteClaim{Job: h.Job, Host: h.Host}) != nil {
 		return nil
 	}
 	return provider

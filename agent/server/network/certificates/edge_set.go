@@ -89,7 +89,10 @@ func servedHosts(snapshot *fsm.Snapshot) []fsm.TLSHost {
 		taken[r.Host] = true
 	}
 	for _, r := range snapshot.StoppedRoutes() {
-		if r.TLS != api.RouteTLSOff && !taken[r.Host] && !taken[api.WildcardFor(r.Host)] {
+		if r.TLS == api.RouteTLSOff {
+			continue
+		}
+		if !taken[r.Host] && !taken[api.WildcardFor(r.Host)] {
 			taken[r.Host] = true
 			hosts = append(hosts, fsm.TLSHostOf(r.Job, &r.Route))
 		}

@@ -12,12 +12,14 @@ import (
 
 // Ineligible returns why a host can't get an automatic certificate, or "" if it can.
 func (a *Authority) Ineligible(snapshot *fsm.Snapshot, h fsm.TLSHost) api.Reason {
-	switch host := h.Host; {
-	case !api.IsWildcardHost(host), dnszone.InDomain(host, "localhost"):
-	case a.providerOf(host) == nil:
-		return reason.WildcardHost.New()
-	case a.allowedProvider(snapshot, h) == nil:
-		return reason.DNSNotAllowed.New(api.NamespaceOf(h.Job))
+	needsProvider := api.IsWildcardHost(h.Host) && !dnszone.InDomain(h.Host, "localhost")
+	if needsProvider {
+		if a.providerOf(h.Host) == nil {
+			return reason.WildcardHost.New()
+		}
+		if a.allowedProvider(snapshot, h) == nil {
+			return reason.DNSNotAllowed.New(api.NamespaceOf(h.Job))
+		}
 	}
 	return a.ineligibleName(h.Host)
 }

@@ -35,7 +35,10 @@ const maxAddresses = 8
 // checkHost postpones the order unless the host points to one of the cluster's edges, because failed validations count
 // toward the CA's rate limits. Renewals skip the check, so that a failed check can never cause a certificate to expire.
 func (a *attempt) checkHost(ctx context.Context) error {
-	if a.dns != nil || a.loop.Authority.SkipHostCheck || valid(&a.row, a.now()) {
+	if a.dns != nil || a.loop.Authority.SkipHostCheck {
+		return nil
+	}
+	if valid(&a.row, a.now()) {
 		return nil
 	}
 	addresses, err := dnszone.Resolve(ctx, a.loop.Authority.Resolvers, a.row.Host)
@@ -98,7 +101,8 @@ func probeTargets(addresses []netip.Addr, edges []*api.Node) (targets []probeTar
 	}
 	for _, address := range addresses {
 		for _, n := range edges {
-			if address.IsGlobalUnicast() || (address.IsLoopback() && addressOf(n).IsLoopback()) {
+			bothLoopback := address.IsLoopback() && addressOf(n).IsLoopback()
+			if address.IsGlobalUnicast() || bothLoopback {
 				add(address, 443, true)
 				add(address, 80, false)
 				add(address, n.Edge.HTTPSPort, true)
@@ -176,8 +180,10 @@ func (t probeTarget) dial(ctx context.Context) (net.Conn, error) {
 // redirected returns the target of a redirect to the same URL over HTTPS, or the zero value for any other location.
 func (t probeTarget) redirected(location string, c *model.Challenge) probeTarget {
 	u, err := url.Parse(location)
-	if err != nil || u.Scheme != "https" || !strings.EqualFold(u.Hostname(), c.Host) ||
-		u.Path != challengePath+c.Token {
+	if err != nil || u.Scheme != "https" {
+		return probeTarget{}
+	}
+	if !strings.EqualFold(u.Hostname(), c.Host) || u.Path != challengePath+c.Token {
 		return probeTarget{}
 	}
 	port, _ := strconv.ParseUint(cmp.Or(u.Port(), "443"), 10, 16) // the caller only accepts known ports

@@ -36,12 +36,20 @@ func ordersBy(orders []fsm.RecentOrder, namespace api.Root) (n int) {
 // orderAllowedAt returns the earliest time, not before now, at which the hourly limit lets a namespace place an order.
 func orderAllowedAt(orders []fsm.RecentOrder, namespace api.Root, now time.Time) time.Time {
 	orders = recentOrders(orders, now)
-	for len(orders) >= 2*ordersPerHour ||
-		(len(orders) >= ordersPerHour && ordersBy(orders, namespace) >= reservedOrders) {
+	for overOrderLimit(orders, namespace) {
 		now = orders[0].At.Add(time.Hour)
 		orders = orders[1:]
 	}
 	return now
+}
+
+// overOrderLimit reports whether the recent orders leave none for the namespace. It may exceed the hourly limit with
+// its reserved orders, until the cluster has placed twice that limit.
+func overOrderLimit(recent []fsm.RecentOrder, namespace api.Root) bool {
+	if len(recent) >= 2*ordersPerHour {
+		return true
+	}
+	return len(recent) >= ordersPerHour && ordersBy(recent, namespace) >= reservedOrders
 }
 
 func (a *attempt) checkOrderLimit() error {

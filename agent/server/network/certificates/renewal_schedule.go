@@ -74,7 +74,8 @@ func planRenewal(c *fsm.KeyPair, planned time.Time, info *acme.RenewalInfo, now 
 			r.CheckAt = now.Add(min(max(info.RetryAfter.Sub(now), time.Minute), day))
 		}
 		w := info.SuggestedWindow
-		if info.HasWindow() && (planned.Before(w.Start) || planned.After(w.End)) {
+		outsideWindow := planned.Before(w.Start) || planned.After(w.End)
+		if info.HasWindow() && outsideWindow {
 			r.At = earliest(info.SelectedTime, c.NotAfter.Add(-life/6)) // leave time for retries
 		}
 	}

@@ -35,8 +35,11 @@ func routePasswords(snapshot *fsm.Snapshot, clusterKey *seal.Key) map[string]rpc
 // PasswordNeedsHTTPS reports whether a route has a password or a gateway, and a host that is meant to have
 // a certificate.
 func (a *Authority) PasswordNeedsHTTPS(r *api.Route) bool {
-	return (r.Password != "" || r.Auth != "") && r.TLS != api.RouteTLSOff &&
-		(r.TLS != "" || a.ineligibleName(r.Host) == "")
+	protected := r.Password != "" || r.Auth != ""
+	if !protected || r.TLS == api.RouteTLSOff {
+		return false
+	}
+	return r.TLS != "" || a.ineligibleName(r.Host) == ""
 }
 
 // httpsOnlyHosts returns the value of rpc.CertificateSet.HTTPSOnly.

@@ -57,7 +57,10 @@ func (a *Authority) automaticStatus(snapshot *fsm.Snapshot, h fsm.TLSHost, row f
 		status.NextAttempt = next
 	}
 	status = explained(status, cmp.Or(why, reason.Ordering.New()))
-	if why != "" && a.providerOf(h.Host) != nil && a.allowedProvider(snapshot, h) == nil {
+	if why == "" {
+		return status
+	}
+	if a.providerOf(h.Host) != nil && a.allowedProvider(snapshot, h) == nil {
 		status.Message += ". Also, " + wording.Reason(reason.DNSNotAllowed.New(api.NamespaceOf(h.Job)))
 	}
 	return status

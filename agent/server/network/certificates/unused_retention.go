@@ -30,8 +30,11 @@ func (l *ACMELoop) collect(snapshot *fsm.Snapshot, hosts []fsm.TLSHost, now time
 	for stored := range snapshot.ACMEHosts() {
 		row := *stored
 		_, running := l.running[row.Host]
-		switch marked := !row.UnusedSince.IsZero(); {
-		case running || len(update.Hosts) == maxRows:
+		if running || len(update.Hosts) == maxRows {
+			continue
+		}
+		marked := !row.UnusedSince.IsZero()
+		switch {
 		case used[row.Host] && marked:
 			row.UnusedSince = time.Time{}
 			update.Hosts = append(update.Hosts, row)

@@ -44,7 +44,8 @@ func parseChain(text []byte) (leaf *x509.Certificate, chain []byte, err error) {
 // sealPair validates a chain and its key, and encrypts the key. Errors never quote the input, which may be a secret.
 func sealPair(clusterKey *seal.Key, label string, chain, key []byte, now time.Time) (*fsm.KeyPair, error) {
 	begin := []byte("BEGIN CERTIFICATE-")
-	if bytes.Contains(chain, []byte("PRIVATE KEY-")) && !bytes.Contains(chain, begin) && bytes.Contains(key, begin) {
+	chainIsKey := bytes.Contains(chain, []byte("PRIVATE KEY-")) && !bytes.Contains(chain, begin)
+	if chainIsKey && bytes.Contains(key, begin) {
 		return nil, errors.New("the certificate and the private key are swapped")
 	}
 	leaf, chain, err := parseChain(chain)
@@ -55,14 +56,8 @@ func sealPair(clusterKey *seal.Key, label string, chain, key []byte, now time.Ti
 		return nil, err
 	}
 	pair, err := tls.X509KeyPair(chain, key)
-	switch {
-	case err == nil:
-	case !bytes.Contains(key, []byte("PRIVATE KEY-----")):
-		return nil, errors.New("no private key found: expected PEM data with a BEGIN PRIVATE KEY line")
-	case bytes.Contains(key, []byte("ENCRYPTED")):
-		return nil, errors.New("the private key has a passphrase. To remove the passphrase, use 'openssl pkey'")
-	default:
-		return nil, errors.New("the private key does not match the certificate")
+	if err != nil {
+		return nil, keyError(key)
 	}
 	key, err = encodeKey(pair.PrivateKey)
 	if err != nil {
@@ -75,6 +70,17 @@ func sealPair(clusterKey *seal.Key, label string, chain, key []byte, now time.Ti
 	}
 	// Deterministic encryption lets the state machine recognize a retried request.
 	return &fsm.KeyPair{CertificateInfo: info, Chain: chain, SealedKey: clusterKey.SealDeterministic(label, key)}, nil
+}
+
+// keyError explains why a key doesn't make a pair with its certificate.
+func keyError(key []byte) error {
+	switch {
+	case !bytes.Contains(key, []byte("PRIVATE KEY-----")):
+		return errors.New("no private key found: expected PEM data with a BEGIN PRIVATE KEY line")
+	case bytes.Contains(key, []byte("ENCRYPTED")):
+		return errors.New("the private key has a passphrase. To remove the passphrase, use 'openssl pkey'")
+	}
+	return errors.New("the private key does not match the certificate")
 }
 
 func checkLeaf(leaf *x509.Certificate, now time.Time) error {

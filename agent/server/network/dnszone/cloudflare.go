@@ -37,11 +37,12 @@ type cloudflareRecord struct {
 
 func (c cloudflareRecord) record() Record {
 	r := Record{Name: c.Name, Type: c.Type, Value: strings.Trim(c.Content, `"`)}
-	switch {
-	case c.Proxied: // No client has this address in its cache.
-	case c.TTL == automaticTTL:
+	if c.Proxied { // No client has this address in its cache.
+		return r
+	}
+	if c.TTL == automaticTTL {
 		r.TTL = 5 * time.Minute
-	default:
+	} else {
 		r.TTL = time.Duration(c.TTL) * time.Second
 	}
 	return r

@@ -84,8 +84,10 @@ func (z *Zone) Check(ctx context.Context, record Record) (without string, seen b
 	}
 	all.Wait()
 	for i, reply := range replies {
+		if reply == nil {
+			continue
+		}
 		switch {
-		case reply == nil:
 		case slices.ContainsFunc(answers(reply), func(r Record) bool { return r.Value == record.Value }):
 			seen = true
 		case without == "":

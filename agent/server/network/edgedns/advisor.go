@@ -45,10 +45,12 @@ type suspect struct {
 }
 
 func (c *Config) lookup(ctx context.Context, host string) ([]dnszone.Record, error) {
-	_, notIP := netip.ParseAddr(host)
+	if _, err := netip.ParseAddr(host); err == nil {
+		return nil, nil
+	}
 	reserved := dnszone.InDomain(host, "localhost", "test", "invalid", "example", "example.com", "example.net",
 		"example.org")
-	if notIP == nil || (reserved && len(c.Resolvers) == 0) {
+	if reserved && len(c.Resolvers) == 0 {
 		return nil, nil
 	}
 	return dnszone.Lookup(ctx, c.Resolvers, host)
@@ -147,7 +149,10 @@ func (a *advisor) staleRecords(suspects map[netip.Addr]suspect) (stale []dnszone
 	for _, host := range slices.Sorted(maps.Keys(a.records)) {
 		for _, r := range a.records[host] {
 			r.TTL = 0
-			if _, ok := suspects[r.Address()]; ok && !slices.Contains(a.managed, r.Name) && !slices.Contains(stale, r) {
+			if _, ok := suspects[r.Address()]; !ok {
+				continue
+			}
+			if !slices.Contains(a.managed, r.Name) && !slices.Contains(stale, r) {
 				stale = append(stale, r)
 			}
 		}

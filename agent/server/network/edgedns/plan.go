@@ -23,9 +23,12 @@ func (p plan) empty() bool { return len(p.add)+len(p.remove)+len(p.shorten) == 0
 func makePlan(all edges, published map[netip.Addr]time.Duration) (p plan) {
 	var working []netip.Addr
 	for _, a := range sorted(all) {
-		switch _, has := published[a]; {
-		case !all[a].working():
-		case has:
+		if !all[a].working() {
+			continue
+		}
+		_, isPublished := published[a]
+		switch {
+		case isPublished:
 			working = append(working, a)
 		case all[a].successes >= successesToAdd || len(published) == 0:
 			working = append(working, a)

@@ -84,7 +84,10 @@ func (e *edge) failing() bool { return e.failures >= failuresToRemove }
 // out reports whether the address should leave DNS. It is not enough that the node is down, because an edge keeps
 // serving without its agent.
 func (e *edge) out() bool {
-	return e.node.Drain != nil || e.confirmed >= failuresToRemove || (e.failing() && e.down())
+	if e.node.Drain != nil || e.confirmed >= failuresToRemove {
+		return true
+	}
+	return e.failing() && e.down()
 }
 
 type edges map[netip.Addr]*edge
@@ -191,8 +194,10 @@ func (p *prober) count(all edges) {
 func (p *prober) reachesOthers(all edges, ipv4 bool) bool {
 	answered, silent := 0, 0
 	for a, e := range all {
+		if a.Is4() != ipv4 || address.Of(e.node.Address) == p.self {
+			continue
+		}
 		switch {
-		case a.Is4() != ipv4, address.Of(e.node.Address) == p.self:
 		case e.err == nil, errors.Is(e.err, errNotReady):
 			answered++
 		case !e.down():
@@ -207,12 +212,15 @@ func edgeProblems(snapshot *fsm.Snapshot, all edges) (problems []api.Problem) {
 		n := snapshot.Node(id)
 		claimed, accepted := n.PublicAddresses(), snapshot.MemberKey(id).EdgeAddresses.Current
 		isNew := func(a netip.Addr) bool { return !slices.Contains(accepted, a) }
-		if n.PublicEdge() && (len(accepted) == 0 || slices.ContainsFunc(claimed, isNew)) {
+		unaccepted := len(accepted) == 0 || slices.ContainsFunc(claimed, isNew)
+		if n.PublicEdge() && unaccepted {
 			problems = append(problems, wording.EdgeAddressProblem(n.Name, claimed))
 		}
 	}
 	for _, a := range sorted(all) {
-		if e := all[a]; e.failing() && !e.down() && e.node.Drain == nil {
+		e := all[a]
+		inService := !e.down() && e.node.Drain == nil
+		if e.failing() && inService {
 			problems = append(problems, wording.EdgeProbeProblem(e.node, e.target, e.err))
 		}
 	}

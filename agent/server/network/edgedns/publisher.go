@@ -64,8 +64,7 @@ func (p *publisher) run(ctx context.Context) error {
 func (p *publisher) pass(ctx context.Context) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	unmarked := len(p.markers) == 0 && len(p.published) > 0 && p.obstacle() == nil
-	if !p.Now().Before(p.nextRead) || (p.err == nil && (unmarked || !p.plan().empty())) {
+	if p.updateDue() {
 		err := p.update(ctx)
 		if ctx.Err() != nil {
 			return nil
@@ -198,9 +197,26 @@ func (p *publisher) otherMarkers() []dnszone.Record {
 
 func (p *publisher) restored() bool { return len(p.Machine.Snapshot().Ancestry()) > 0 }
 
-// needsAdoption reports whether another cluster may serve the name. A copy's original needn't have marked it.
+// updateDue reports whether it is time to read the zone again, or the zone needs a change. After an error, changes wait
+// for the next read.
+func (p *publisher) updateDue() bool {
+	if !p.Now().Before(p.nextRead) {
+		return true
+	}
+	if p.err != nil {
+		return false
+	}
+	unmarked := len(p.markers) == 0 && len(p.published) > 0 && p.obstacle() == nil
+	return unmarked || !p.plan().empty()
+}
+
+// needsAdoption reports whether another cluster may serve the name. If this cluster was restored, the original may
+// serve the name without a marker.
 func (p *publisher) needsAdoption() bool {
-	return len(p.otherMarkers()) > 0 || (len(p.markers) == 0 && p.restored())
+	if len(p.otherMarkers()) > 0 {
+		return true
+	}
+	return len(p.markers) == 0 && p.restored()
 }
 
 // adopt replaces the markers of other clusters.

@@ -38,7 +38,8 @@ func (p *publisher) track(ctx context.Context, adding []netip.Addr) error {
 		}
 		var next []api.EdgeRecord
 		for _, a := range sorted(candidates) {
-			if !ours || (all[a] != nil && all[a].node.ID != n.ID) {
+			onOtherNode := all[a] != nil && all[a].node.ID != n.ID
+			if !ours || onOtherNode {
 				continue
 			}
 			if r := p.advance(ctx, candidates[a], slices.Contains(adding, a)); r.State != "" {

@@ -202,8 +202,8 @@ func (s *Service) CertificateMetrics() (m CertificateMetrics) {
 	edges := s.EdgeViews(snapshot)
 	for _, h := range snapshot.TLSHosts() {
 		c := s.CertificateStatus(snapshot, h, edges)
-		if !c.NotAfter.IsZero() && (m.FirstExpiry.IsZero() || c.NotAfter.Before(m.FirstExpiry)) {
-			m.FirstExpiry = c.NotAfter
+		if !c.NotAfter.IsZero() {
+			m.FirstExpiry = api.Earliest(m.FirstExpiry, c.NotAfter)
 		}
 		if !c.Since.IsZero() || c.Code == reason.WaitingForEdge.Code() {
 			m.Pending++

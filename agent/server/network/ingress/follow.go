@@ -99,8 +99,12 @@ func (s *Service) followAsEdge(ctx context.Context, call *routing.Call, r *rpc.F
 		passwords := s.replica.Watch(fsm.WatchKey{Table: fsm.TableSecrets})
 		elected := s.replica.LeaderChanged()
 		u, err := s.consistentEdgeChanges(ctx, call, r, first)
-		if err != nil || len(u.Services) > 0 || u.Ingress != nil || u.Certificates != nil {
+		if err != nil {
 			return u, err
+		}
+		hasChanges := len(u.Services) > 0 || u.Ingress != nil || u.Certificates != nil
+		if hasChanges {
+			return u, nil
 		}
 		if _, _, known := s.replica.LeaderInfo(); known {
 			leaderless = nil
@@ -134,8 +138,11 @@ func (s *Service) consistentEdgeChanges(ctx context.Context, call *routing.Call,
 	for attempt := 0; ; attempt++ {
 		before := s.replica.Snapshot().TableIndex(routes)
 		u, err := s.edgeChanges(ctx, call, r, first || attempt > 0)
-		if err != nil || attempt == 2 || s.replica.Snapshot().TableIndex(routes) == before {
+		if err != nil {
 			return u, err
+		}
+		if attempt == 2 || s.replica.Snapshot().TableIndex(routes) == before {
+			return u, nil
 		}
 	}
 }
@@ -181,7 +188,8 @@ func (s *Service) edgeChanges(ctx context.Context, call *routing.Call, r *rpc.Fo
 	if newIngress {
 		u.Ingress = ingress
 	}
-	if edge && certificates != nil && certificates.Version != r.Certificates {
+	newCertificates := certificates != nil && certificates.Version != r.Certificates
+	if edge && newCertificates {
 		u.Certificates = certificates
 	}
 	call.ChargeEdgeData(u)

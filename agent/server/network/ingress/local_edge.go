@@ -21,8 +21,13 @@ const (
 // cluster on one machine. It only listens on loopback, because submitting a job must not open a machine to strangers.
 func localEdgeCandidate(snapshot *fsm.Snapshot) (only *api.Node) {
 	for n := range snapshot.Nodes() {
-		if only != nil || n.Status != api.NodeReady || n.SourceAddress != "" || !snapshot.EdgeAllowed(n.ID) ||
-			n.Attributes[api.AttributeEdgeUndecided] == "" {
+		if only != nil { // There is a second node.
+			return nil
+		}
+		if n.Status != api.NodeReady || n.SourceAddress != "" {
+			return nil
+		}
+		if !snapshot.EdgeAllowed(n.ID) || n.Attributes[api.AttributeEdgeUndecided] == "" {
 			return nil
 		}
 		only = n
@@ -74,10 +79,12 @@ func edgeProblem(snapshot *fsm.Snapshot, route *api.Route, edges []api.EdgeView)
 			}
 		}
 	}
-	problem := wording.EdgeProblem(edges)
-	if problem != "" || (route != nil && strings.HasSuffix("."+route.Host, ".localhost")) ||
-		slices.ContainsFunc(edges, func(e api.EdgeView) bool { return !e.Local }) {
+	if problem := wording.EdgeProblem(edges); problem != "" {
 		return problem
+	}
+	localRoute := route != nil && strings.HasSuffix("."+route.Host, ".localhost")
+	if localRoute || slices.ContainsFunc(edges, func(e api.EdgeView) bool { return !e.Local }) {
+		return ""
 	}
 	return wording.LocalEdge(edges[0].Name)
 }

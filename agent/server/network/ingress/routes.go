@@ -138,7 +138,7 @@ func (s *Service) explainRefusal(snapshot *fsm.Snapshot, v *api.RouteView) {
 		v.Problem = wording.InMaintenance(v.Route.Host)
 	case v.Stopped:
 		v.Problem = wording.RouteStopped
-	case v.Route.Redirect == "" && j.Task(v.Task).Count == 0 && !j.Type.EveryNode():
+	case v.Route.Redirect == "" && scaledToZero(j, j.Task(v.Task)):
 		v.Problem = wording.RouteScaledToZero
 	case v.Route.Auth != "" && !hasGateway(snapshot, j, v):
 		v.Problem = wording.UnusableGateway(v.Route.Gateway())
@@ -152,11 +152,16 @@ func (s *Service) explainRefusal(snapshot *fsm.Snapshot, v *api.RouteView) {
 	}
 }
 
+func scaledToZero(j *api.Job, t *api.Task) bool { return t.Count == 0 && !j.Type.EveryNode() }
+
 func hasGateway(snapshot *fsm.Snapshot, j *api.Job, v *api.RouteView) bool {
 	g := v.Route.Gateway()
 	to, exists := snapshot.ResolveService(g.Service(j))
+	if !exists {
+		return false
+	}
 	owner := snapshot.Job(to.Job)
-	if !exists || owner.Stopped || (owner.Task(to.Task).Count == 0 && !owner.Type.EveryNode()) {
+	if owner.Stopped || scaledToZero(owner, owner.Task(to.Task)) {
 		return false
 	}
 	_, allowed := g.FindPort(snapshot.ServicePorts(to.Job, to.Task), to.Job, api.SlotName{Job: j.Name, Task: v.Task})

@@ -21,7 +21,10 @@ func (s *Service) ListServices(ctx context.Context, q api.Query) ([]*api.Service
 			fsm.WatchKey{Table: fsm.TableNodes}),
 		Get: func(snapshot *fsm.Snapshot) (out []*api.ServiceView, _ error) {
 			for j := range snapshot.Jobs() {
-				if !j.Stopped && strings.HasPrefix(j.Name, q.Prefix) && api.PermissionsFrom(ctx).Sees(j.Name) {
+				if j.Stopped || !strings.HasPrefix(j.Name, q.Prefix) {
+					continue
+				}
+				if api.PermissionsFrom(ctx).Sees(j.Name) {
 					out = append(out, ServiceViews(snapshot, j)...)
 				}
 			}
@@ -96,15 +99,21 @@ func failsOpen(v *api.ServiceView) bool {
 	return slices.ContainsFunc(v.Ports, func(p api.ServicePort) bool { return !p.CloseUnhealthy })
 }
 
-func serviceInstances(snapshot *fsm.Snapshot, v *api.ServiceView, rows []model.AllocationRow) []api.ServiceInstance {
-	inUse := model.EndpointHealthy
+// stateInUse returns the state of the endpoints that get the service's traffic.
+func stateInUse(v *api.ServiceView) model.EndpointState {
 	switch {
 	case v.Counts.Healthy > 0:
+		return model.EndpointHealthy
 	case v.Counts.Disconnected > 0:
-		inUse = model.EndpointDisconnected
+		return model.EndpointDisconnected
 	case failsOpen(v):
-		inUse = model.EndpointUnhealthy
+		return model.EndpointUnhealthy
 	}
+	return model.EndpointHealthy
+}
+
+func serviceInstances(snapshot *fsm.Snapshot, v *api.ServiceView, rows []model.AllocationRow) []api.ServiceInstance {
+	inUse := stateInUse(v)
 	slices.SortStableFunc(rows, func(a, b model.AllocationRow) int { return cmp.Compare(a.Slot, b.Slot) })
 	out := make([]api.ServiceInstance, len(rows))
 	for i, a := range view.Allocations(snapshot, slices.Values(rows)) {

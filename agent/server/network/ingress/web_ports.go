@@ -67,7 +67,7 @@ func contestedPort(n *api.Node, t *api.Task) (p api.Port, found bool) {
 
 // blockingEdge returns an edge that needs one of the task's ports, or nil if the task can run elsewhere.
 func blockingEdge(snapshot *fsm.Snapshot, j *api.Job, t *api.Task) (edge *api.Node, port api.Port) {
-	if !slices.ContainsFunc(t.Ports, api.Port.Published) || (t.Count == 0 && !j.Type.EveryNode()) {
+	if !slices.ContainsFunc(t.Ports, api.Port.Published) || scaledToZero(j, t) {
 		return nil, port
 	}
 	allows := scheduler.Allows(j, t)
@@ -94,9 +94,11 @@ func checkFirstRoute(ctx context.Context, snapshot *fsm.Snapshot, submitted map[
 			continue
 		}
 		for row := range snapshot.NodeRows(n.ID) {
+			if row.Phase.Terminal() || row.Desired != api.DesiredRun {
+				continue
+			}
 			j := cmp.Or(submitted[row.Job], snapshot.Job(row.Job))
-			if row.Phase.Terminal() || row.Desired != api.DesiredRun || j == nil || j.Stopped ||
-				j.Task(row.Task) == nil {
+			if j == nil || j.Stopped || j.Task(row.Task) == nil {
 				continue
 			}
 			if p, found := contestedPort(n, j.Task(row.Task)); found {

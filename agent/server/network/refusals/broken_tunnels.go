@@ -34,8 +34,11 @@ func (s *Service) brokenTunnels(snapshot *fsm.Snapshot) [][2]*api.Node {
 		}
 	}
 	for n := range snapshot.Nodes() {
-		switch from := callers[n.Network.Address]; {
-		case n.Status != api.NodeReady:
+		if n.Status != api.NodeReady {
+			continue
+		}
+		from := callers[n.Network.Address]
+		switch {
 		case n.Attributes[api.AttributeTunnelTrouble] != "":
 			found.pairs = append(found.pairs, [2]*api.Node{n, n})
 		case from != nil:
@@ -59,7 +62,10 @@ func (s *Service) cutOffJobs(snapshot *fsm.Snapshot, connected func(*api.Node) b
 		}
 		for _, n := range slices.Backward(pair[:]) {
 			for row := range snapshot.NodeRows(n.ID) {
-				if views[row.Job] == nil && row.Phase == api.PhaseRunning && len(snapshot.Ports(row.ID)) > 0 {
+				if views[row.Job] != nil {
+					continue
+				}
+				if row.Phase == api.PhaseRunning && len(snapshot.Ports(row.ID)) > 0 {
 					v := &api.RefusalView{Kind: api.BrokenTunnel, Task: row.Task, Count: 1, At: s.replica.Time()}
 					v.Summary, v.Fix = wording.CutOff(row.Job, n, p)
 					views[row.Job] = v

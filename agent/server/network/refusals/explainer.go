@@ -106,17 +106,17 @@ func (x *Explainer) explain(e entry, incoming bool) *api.RefusalView {
 	r.Job, r.Task, r.Declared = x.intended(e)
 	ownHost := x.namesakeHost(e.caller.Job, r.Job, r.Task)
 	v := &api.RefusalView{Kind: r.Kind, Task: e.caller.Task, Incoming: incoming, Count: e.count, At: e.at}
-	switch {
-	case r.Task == nil && (r.Kind == api.RefusedPort || r.Kind == api.RefusedNeighbor):
-		return nil // The target is gone.
-	case r.Task == nil:
-	case !x.reader.Sees(r.Job.Name):
-		r = &wording.Refusal{RefusedTarget: e.target, Caller: e.caller, Count: e.count, Hidden: true}
-	default:
+	if r.Task == nil {
+		if r.Kind == api.RefusedPort || r.Kind == api.RefusedNeighbor {
+			return nil // The target is gone.
+		}
+	} else if x.reader.Sees(r.Job.Name) {
 		r.Host = x.hostName(e.caller.Job, r.Job, r.Task)
 		if incoming {
 			v.Task = r.Task.Name
 		}
+	} else {
+		r = &wording.Refusal{RefusedTarget: e.target, Caller: e.caller, Count: e.count, Hidden: true}
 	}
 	if !x.reader.Sees(e.caller.Job) {
 		r.Caller = api.SlotName{}
@@ -186,7 +186,9 @@ func (x *Explainer) hostPortOwner(t model.RefusedTarget) (*api.Job, *api.Task, *
 	address, _ := netip.ParseAddr(t.Name)
 	alias := api.IsLoopbackAlias(t.Name)
 	for n := range x.snapshot.Nodes() {
-		if n.Address != t.Name && n.Network.Address != address && (!alias || n.LoopbackAlias() != t.Name) {
+		hasAddress := n.Address == t.Name || n.Network.Address == address
+		hasAlias := alias && n.LoopbackAlias() == t.Name
+		if !hasAddress && !hasAlias {
 			continue
 		}
 		for row := range x.snapshot.NodeRows(n.ID) {

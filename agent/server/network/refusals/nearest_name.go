@@ -70,7 +70,11 @@ func (x *Explainer) namesakeHost(caller string, job *api.Job, task *api.Task) st
 // in the name's namespace, or it would lead staging to production.
 func (x *Explainer) nearest(e entry) (job *api.Job, task *api.Task) {
 	for _, name := range namesTried(e) {
-		if j, t := taskOf(x.snapshot, name); t != nil && !j.Launches() && x.reader.Sees(j.Name) {
+		j, t := taskOf(x.snapshot, name)
+		if t == nil {
+			continue
+		}
+		if !j.Launches() && x.reader.Sees(j.Name) {
 			return j, t
 		}
 	}
@@ -97,11 +101,14 @@ type matcher struct {
 
 func (m *matcher) consider(j *api.Job) {
 	namespace, short := api.SplitName(j.Name)
-	if namespace != m.namespace {
+	if namespace != m.namespace || j.Stopped {
+		return
+	}
+	if j.Launches() || j.Parent != "" {
 		return
 	}
 	for _, t := range j.Tasks {
-		if j.Stopped || j.Launches() || j.Parent != "" || len(t.Ports) == 0 {
+		if len(t.Ports) == 0 {
 			continue
 		}
 		first, rest, _ := strings.Cut(m.name, ".")
@@ -109,7 +116,10 @@ func (m *matcher) consider(j *api.Job) {
 		if similar, found := m.compare(j, t); found {
 			d, ok = similar, true
 		}
-		if ok && (m.task == nil || d < m.distance) {
+		if !ok {
+			continue
+		}
+		if m.task == nil || d < m.distance {
 			m.job = j
 			m.task = t
 			m.distance = d

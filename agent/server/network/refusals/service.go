@@ -72,7 +72,8 @@ func (s *Service) DeliverRefusals(_ context.Context, r *rpc.RefusalReport) (*str
 		e := entry{caller: f.Caller, target: f.RefusedTarget, count: uint64(f.Count), at: now.Add(-f.Age)}
 		row, ok := oldestAt(snapshot, instances[f.Caller], e.at.Add(-noticeDelay))
 		job := snapshot.Job(f.Caller.Job)
-		if !ok || job == nil || e.expired(now) {
+		callerKnown := ok && job != nil
+		if !callerKnown || e.expired(now) {
 			continue
 		}
 		e.allocation = row.ID
@@ -82,8 +83,11 @@ func (s *Service) DeliverRefusals(_ context.Context, r *rpc.RefusalReport) (*str
 		}
 		store.add(listKey{job: job.Name}, e, now)
 		callee, task := taskOf(snapshot, f.Name)
-		if f.Kind == api.RefusedPort && task != nil && callee.Name != job.Name &&
-			(callee.Namespace() == job.Namespace() || servicePort(task, f.RefusedTarget) != nil) {
+		toOtherJob := task != nil && callee.Name != job.Name
+		if f.Kind != api.RefusedPort || !toOtherJob {
+			continue
+		}
+		if callee.Namespace() == job.Namespace() || servicePort(task, f.RefusedTarget) != nil {
 			store.add(listKey{job: callee.Name, incoming: true}, e, now)
 		}
 	}

@@ -55,14 +55,16 @@ func (s *store) add(key listKey, e entry, now time.Time) {
 	}
 	list := []entry{e}
 	for _, old := range s.lists[key] {
-		switch {
-		case old.expired(now):
-		case old.target == e.target && old.caller.Job == e.caller.Job && old.caller.Task == e.caller.Task:
+		if old.expired(now) {
+			continue
+		}
+		sameCaller := old.caller.Job == e.caller.Job && old.caller.Task == e.caller.Task
+		if old.target == e.target && sameCaller {
 			if old.at.After(e.at) {
 				list[0] = old
 			}
 			list[0].count = old.count + e.count
-		default:
+		} else {
 			list = append(list, old)
 		}
 	}

@@ -101,11 +101,12 @@ func (t *tracker) pass(now time.Time) (loop.Wakeup, error) {
 // edgeStates returns the name of an edge node that is down, if any. It skips edges that only listen on loopback.
 func edgeStates(s *fsm.Snapshot) (down string, anyUp bool) {
 	for _, n := range s.Edges() {
-		switch {
-		case n.Edge.Local:
-		case n.Status == api.NodeDown:
+		if n.Edge.Local {
+			continue
+		}
+		if n.Status == api.NodeDown {
 			down = cmp.Or(down, n.Name)
-		default:
+		} else {
 			anyUp = true
 		}
 	}
@@ -126,9 +127,12 @@ func withoutEdge(s *fsm.Snapshot, j *api.Job, edge string) (found []api.RouteFai
 func (t *tracker) upToDate(job string, stored, found []api.RouteFailure) bool {
 	_, fresh := t.written[job]
 	return slices.EqualFunc(stored, found, func(a, b api.RouteFailure) bool {
-		similar := a.Cause == b.Cause && a.Edge == b.Edge &&
-			max(a.Percent-b.Percent, b.Percent-a.Percent) < percentDrift
-		return a.Route == b.Route && a.Down == b.Down && (fresh || similar)
+		if a.Route != b.Route || a.Down != b.Down {
+			return false
+		}
+		drift := max(a.Percent-b.Percent, b.Percent-a.Percent)
+		similar := a.Cause == b.Cause && a.Edge == b.Edge && drift < percentDrift
+		return fresh || similar
 	})
 }
 
@@ -170,21 +174,30 @@ func failuresOf(s *fsm.Snapshot, j *api.Job, seen map[rpc.RouteKey][]sighting, e
 // outdated reports whether a new version has been deployed since the last failure. An edge without visitors can't tell.
 func outdated(s *fsm.Snapshot, j *api.Job, x sighting) bool {
 	d := s.Deployment(j.Name)
-	return d != nil && d.Status == api.DeploymentSuccessful && d.ModifiedAt.After(x.failedAt) && x.Age >= reportLifetime
+	if d == nil || d.Status != api.DeploymentSuccessful {
+		return false
+	}
+	return d.ModifiedAt.After(x.failedAt) && x.Age >= reportLifetime
 }
 
 // instanceIsBack reports whether a route lacked an instance, and its task has got one since the last failure. A failure
 // that is already announced takes longer to end, because the instance may keep crashing.
 func instanceIsBack(s *fsm.Snapshot, job, task, route string, x sighting) bool {
 	announced := slices.ContainsFunc(s.RouteFailures(job), func(f api.RouteFailure) bool { return f.Route == route })
-	if x.Cause != api.OutcomeNoInstance || (announced && x.Age < reportLifetime) {
+	if x.Cause != api.OutcomeNoInstance {
+		return false
+	}
+	if announced && x.Age < reportLifetime {
 		return false
 	}
 	for row := range s.JobRows(job) {
-		if state, listed := row.EndpointState(); row.Task == task && listed && state == model.EndpointHealthy {
-			if a, _ := s.Allocation(row.ID); a.ModifiedAt.After(x.failedAt) {
-				return true
-			}
+		state, listed := row.EndpointState()
+		healthy := listed && state == model.EndpointHealthy
+		if row.Task != task || !healthy {
+			continue
+		}
+		if a, _ := s.Allocation(row.ID); a.ModifiedAt.After(x.failedAt) {
+			return true
 		}
 	}
 	return false
@@ -195,6 +208,7 @@ func combine(route string, all []sighting, edges int) api.RouteFailure {
 	worst := all[0]
 	// What instances do is the same behind every edge, but one edge's own trouble says nothing about the others.
 	local := worst.Cause == api.OutcomeUnreachable || worst.Cause == api.OutcomeEdgeRefused
+	affectsAllEdges := !local || len(all) >= edges
 	return api.RouteFailure{Route: route, Cause: worst.Cause, Percent: worst.Percent, Edge: worst.edge,
-		Down: all[len(all)-1].Percent == 100 && (!local || len(all) >= edges)}
+		Down: all[len(all)-1].Percent == 100 && affectsAllEdges}
 }

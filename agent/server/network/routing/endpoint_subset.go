@@ -80,8 +80,14 @@ func (s *subset) contains(e *instance) bool {
 		return false
 	}
 	rank := s.rank(e)
-	return rank <= s.anyUpTo ||
-		(e.state == model.EndpointHealthy && (rank <= s.healthyUpTo || (e.version == s.canary && rank <= s.canaryUpTo)))
+	if rank <= s.anyUpTo {
+		return true
+	}
+	if e.state != model.EndpointHealthy {
+		return false
+	}
+	amongCanaries := e.version == s.canary && rank <= s.canaryUpTo
+	return rank <= s.healthyUpTo || amongCanaries
 }
 
 // lowest finds the nth lowest of many values without sorting all of them.

@@ -96,13 +96,17 @@ func (c *Cache) isContainer(row *model.AllocationRow) bool {
 
 func (c *Cache) instanceOf(row *model.AllocationRow) (_ instance, listed bool) {
 	state, listed := row.EndpointState()
-	if !listed && row.Wanted() && row.Phase == api.PhaseRunning {
+	running := row.Wanted() && row.Phase == api.PhaseRunning
+	if !listed && running {
 		state, listed = model.EndpointUnready, true
 	}
 	if row.LastResort && c.snapshot.IsLastResort(row.ID) {
 		state, listed = lostState(c.snapshot.JobVersion(row.Job, row.Version), row.Task), true
 	}
-	if j := c.jobs[row.Job]; !listed || j == nil || j.services == nil {
+	if !listed {
+		return instance{}, false
+	}
+	if j := c.jobs[row.Job]; j == nil || j.services == nil {
 		return instance{}, false
 	}
 	node := c.snapshot.Node(row.Node)
@@ -112,8 +116,10 @@ func (c *Cache) instanceOf(row *model.AllocationRow) (_ instance, listed bool) {
 	}
 	e := instance{id: row.ID, version: row.Version, slot: row.Slot, state: state, location: locationOf(node),
 		address: address.WithZone(""), early: row.Early()}
+	if node.Network.Address.IsValid() { // A node with a tunnel starts nothing without its rules.
+		return e, true
+	}
 	switch {
-	case node.Network.Address.IsValid(): // A node with a tunnel starts nothing without its rules.
 	case address.IsLoopback():
 		if c.isContainer(row) {
 			e.alias, _ = netip.ParseAddr(node.LoopbackAlias())
@@ -159,7 +165,10 @@ func (s *service) changed(e *instance, delta int) {
 			v.invalidate()
 		}
 	}
-	if delta > 0 || (e.state != model.EndpointHealthy && !e.state.Lost()) {
+	if delta > 0 {
+		return
+	}
+	if e.state != model.EndpointHealthy && !e.state.Lost() {
 		return
 	}
 	for v := range s.outdated {

@@ -116,11 +116,12 @@ func (s *Service) RevokeRoles(ctx context.Context, r api.RevokeRequest, w api.Wr
 	out := &api.Revocation{}
 	before := s.replica.Snapshot()
 	for _, g := range before.Grants(s.replica.Time()) {
-		switch {
-		case !slices.Contains(subjects, g.Subject):
-		case r.Selects(g):
+		if !slices.Contains(subjects, g.Subject) {
+			continue
+		}
+		if r.Selects(g) {
 			out.Revoked = append(out.Revoked, g)
-		default:
+		} else {
 			out.Remaining = append(out.Remaining, g)
 		}
 	}
@@ -145,7 +146,8 @@ func sponsoredBy(snapshot *fsm.Snapshot, now time.Time, subjects []string) (out 
 	out.Tokens = SelectTokens(snapshot, now, func(t api.Token) bool { return among(t.Sponsor) && !among(t.Subject()) })
 	for _, g := range snapshot.Grants(now) {
 		listed := func(t api.Token) bool { return t.Kind == api.TokenService && t.Subject() == g.Subject }
-		if among(g.Sponsor) && !among(g.Subject) && !slices.ContainsFunc(out.Tokens, listed) {
+		sponsored := among(g.Sponsor) && !among(g.Subject)
+		if sponsored && !slices.ContainsFunc(out.Tokens, listed) {
 			out.Grants = append(out.Grants, g)
 		}
 	}

@@ -68,7 +68,10 @@ func (c *HostCheck) ReplacedVersion(name string) error {
 // nodeDirectory names a host volume or shared directory that j mounts, or returns "". See ReplacedVersion.
 func (c *HostCheck) nodeDirectory(j *api.Job) string {
 	return mountedDirectory(j, j.Tasks, func(volume string) bool {
-		return c.volumesOf(j.Namespace())[volume].host && (!c.isCreated(j, volume) || c.placedOnHostVolume(j, volume))
+		if !c.volumesOf(j.Namespace())[volume].host {
+			return false
+		}
+		return !c.isCreated(j, volume) || c.placedOnHostVolume(j, volume)
 	})
 }
 
@@ -96,7 +99,11 @@ func (c *HostCheck) placedOnHostVolume(j *api.Job, volume string) bool {
 func (c *HostCheck) isCreated(j *api.Job, volume string) bool {
 	kinds := c.volumesOf(j.Namespace())[volume]
 	named := func(r api.VolumeRequest) bool {
-		return r.Source == volume && (r.Own() || (r.Kind == api.VolumeBorrowed && !kinds.host))
+		if r.Source != volume {
+			return false
+		}
+		borrowsCreated := r.Kind == api.VolumeBorrowed && !kinds.host
+		return r.Own() || borrowsCreated
 	}
 	return kinds.created || slices.ContainsFunc(j.Tasks, func(t *api.Task) bool {
 		return slices.ContainsFunc(t.Volumes, named)
@@ -115,14 +122,14 @@ func (c *HostCheck) NewVersion(j *api.Job) error {
 			return c.refusal(j.Name, use)
 		}
 		for _, v := range t.Volumes {
-			switch {
-			case c.isCreated(j, v.Source):
-			case c.volumesOf(namespace)[v.Source].host:
-				return c.refusal(j.Name, "the host volume "+v.Source)
-			default:
-				return api.Errorf(api.CodeForbidden, "job %[1]q uses volume %[2]s, which was not created for namespace %[3]s. Run 'cube volume create -namespace %[3]s %[2]s' first",
-					j.Name, v.Source, namespace)
+			if c.isCreated(j, v.Source) {
+				continue
 			}
+			if c.volumesOf(namespace)[v.Source].host {
+				return c.refusal(j.Name, "the host volume "+v.Source)
+			}
+			return api.Errorf(api.CodeForbidden, "job %[1]q uses volume %[2]s, which was not created for namespace %[3]s. Run 'cube volume create -namespace %[3]s %[2]s' first",
+				j.Name, v.Source, namespace)
 		}
 	}
 	if err := c.Tasks(j, j.Tasks...); err != nil {
@@ -189,10 +196,13 @@ func (c *HostCheck) SecretUsers(secret string) error {
 		// If the deployment fails, the job may be reverted to the latest stable version.
 		stable := slices.IndexFunc(versions, func(v *api.Job) bool { return v.Stable })
 		for i, v := range versions {
-			if _, uses := v.SecretVersions()[secret]; uses || (rollsOut && i == stable) {
-				if err := c.Tasks(v, v.Tasks...); err != nil {
-					return fmt.Errorf("version %d of %w", v.Version, err)
-				}
+			_, uses := v.SecretVersions()[secret]
+			mayRevertTo := rollsOut && i == stable
+			if !uses && !mayRevertTo {
+				continue
+			}
+			if err := c.Tasks(v, v.Tasks...); err != nil {
+				return fmt.Errorf("version %d of %w", v.Version, err)
 			}
 		}
 	}

@@ -38,7 +38,10 @@ func (c *HostCheck) filesFor(j *api.Job) error {
 
 func (c *HostCheck) filesIn(namespace, volume string) error {
 	for j := range c.snapshot().Jobs() {
-		if j.Namespace() != namespace || j.Parent != "" || !c.owns(j, volume) {
+		if j.Namespace() != namespace || j.Parent != "" {
+			continue
+		}
+		if !c.owns(j, volume) {
 			continue
 		}
 		if err := c.filesFor(j); err != nil {
@@ -83,7 +86,8 @@ func (c *HostCheck) EarlierWriters(j *api.Job, submitted []*api.Job) error {
 			continue
 		}
 		for _, volume := range writtenWithoutHost(snapshot, other) {
-			if c.owns(j, volume) || (reachesHost && j.Uses(volume)) {
+			usedWithHost := reachesHost && j.Uses(volume)
+			if c.owns(j, volume) || usedWithHost {
 				return api.Errorf(api.CodeConflict, "job %q reaches its node, but job %q, whose submitter lacked the %s capability, can write to its volume %s: check the files there, and purge that job, or stop it and run its file yourself", j.Name, other.Name, api.CapHost, volume)
 			}
 		}
@@ -101,8 +105,12 @@ func writtenWithoutHost(snapshot *fsm.Snapshot, j *api.Job) (volumes []string) {
 	versions := snapshot.Versions(j.Name)
 	stable := slices.IndexFunc(versions, func(v *api.Job) bool { return v.Stable })
 	for i, v := range versions {
-		mayStart := j.NoHost && j.Parent == "" && (i == 0 || i == stable)
-		if v.NoHost && (mayStart || live[v.Version]) {
+		if !v.NoHost {
+			continue
+		}
+		currentOrStable := i == 0 || i == stable
+		mayStart := j.NoHost && j.Parent == "" && currentOrStable
+		if mayStart || live[v.Version] {
 			for _, r := range v.WrittenVolumes() {
 				volumes = append(volumes, r.Source)
 			}

@@ -74,7 +74,10 @@ func (s *Service) signOnsOf(who string) (own, held []string) {
 	another := func(c api.Claim) bool { return c.Name == claim.Name && c.Value != claim.Value }
 	for _, g := range snapshot.Grants(time.Time{}) {
 		set, err := api.ParseClaimSet(g.Who)
-		if err == nil && set.Provider == person.Provider && !slices.ContainsFunc(set.Claims, another) {
+		if err != nil {
+			continue
+		}
+		if set.Provider == person.Provider && !slices.ContainsFunc(set.Claims, another) {
 			held = append(held, g.Subject)
 		}
 	}

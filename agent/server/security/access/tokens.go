@@ -122,8 +122,9 @@ func (s *Service) RevokeTokens(_ context.Context, nameOrID string, w api.WriteMe
 	}
 	own, held := s.signOnsOf(nameOrID)
 	found := SelectTokens(s.replica.Snapshot(), s.replica.Time(), func(t api.Token) bool {
-		return t.Name == nameOrID || t.Subject() == nameOrID || slices.Contains(own, t.Subject()) ||
-			(len(nameOrID) >= minTokenIDPrefix && strings.HasPrefix(t.ID, nameOrID))
+		named := t.Name == nameOrID || t.Subject() == nameOrID
+		hasIDPrefix := len(nameOrID) >= minTokenIDPrefix && strings.HasPrefix(t.ID, nameOrID)
+		return named || hasIDPrefix || slices.Contains(own, t.Subject())
 	})
 	command := &fsm.RevokeTokens{Held: held}
 	if len(found) == 0 {

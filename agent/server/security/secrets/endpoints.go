@@ -238,7 +238,10 @@ func (s *Service) writeSecret(ctx context.Context, body fsm.Body, w api.WriteMet
 func namesakeWarning(p *api.Permissions, snapshot *fsm.Snapshot, secret string) (found []api.Problem) {
 	variable := api.ShortName(secret)
 	for j := range snapshot.Jobs() {
-		if j.Stopped || j.SecretName(variable) != secret || !p.Allows(api.CapRead, j.Namespace()) {
+		if j.Stopped || j.SecretName(variable) != secret {
+			continue
+		}
+		if !p.Allows(api.CapRead, j.Namespace()) {
 			continue
 		}
 		if _, uses := j.SecretVersions()[secret]; uses {
@@ -257,8 +260,10 @@ func dataWarnings(j *api.Job, secret string) (found []api.Problem) {
 		return nil
 	}
 	for _, t := range j.Tasks {
-		_, uses := t.Inputs().AllSecrets()[api.ShortName(secret)]
-		if uses && t.KeepsData() && !slices.Contains(j.DatabaseSecrets(t), secret) {
+		if _, uses := t.Inputs().AllSecrets()[api.ShortName(secret)]; !uses {
+			continue
+		}
+		if t.KeepsData() && !slices.Contains(j.DatabaseSecrets(t), secret) {
 			found = append(found, wording.SecretUnderData(j.Name, t.Name, secret))
 		}
 	}

@@ -94,7 +94,9 @@ func (r *remote) fetchDiscovery(ctx context.Context) (*discovery, error) {
 	if err != nil {
 		return nil, err
 	}
-	if page, err := url.Parse(p.Endpoint().AuthURL); r.ClientID != "" && (err != nil || !api.IsProtectedURL(page)) {
+	page, err := url.Parse(p.Endpoint().AuthURL)
+	protected := err == nil && api.IsProtectedURL(page)
+	if r.ClientID != "" && !protected {
 		return nil, errors.New("the provider's authorization_endpoint is not an https:// URL")
 	}
 	var supported struct {
@@ -171,7 +173,8 @@ type transport struct {
 }
 
 func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
-	if r.URL.Scheme != "https" && !(t.loopback && api.IsLoopbackURL(r.URL)) {
+	allowedLoopback := t.loopback && api.IsLoopbackURL(r.URL)
+	if r.URL.Scheme != "https" && !allowedLoopback {
 		return nil, errors.New("the provider must use https://")
 	}
 	if err := t.limiter.Wait(r.Context()); err != nil {

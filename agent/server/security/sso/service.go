@@ -121,7 +121,10 @@ func (s *Service) ExchangeIDToken(ctx context.Context, r api.IDTokenExchange,
 		return nil, api.Errorf(api.CodeUnauthenticated, "the ID token is malformed: it must be a signed JWT")
 	}
 	for _, p := range s.providers() {
-		if p.Audience != "" && unverified.text("iss") == p.Issuer && unverified.has("aud", p.Audience) {
+		if p.Audience == "" {
+			continue
+		}
+		if unverified.text("iss") == p.Issuer && unverified.has("aud", p.Audience) {
 			c, err := p.verify(ctx, r.IDToken)
 			if err != nil {
 				return nil, err
@@ -165,11 +168,16 @@ func (s *Service) issue(ctx context.Context, p Provider, c claims, kind api.Toke
 // matchingSubjects returns the subjects of the grants that the claims match, and the grantee of a suspended one.
 func (s *Service) matchingSubjects(p Provider, c claims) (subjects []string, suspended string) {
 	for _, g := range s.replica.Snapshot().Grants(s.replica.Time()) {
-		switch set, err := api.ParseClaimSet(g.Who); {
-		case err != nil || set.Provider != p.Name || !c.match(set):
-		case g.Subject == api.OIDCProvider(p).GrantSubject(g.Who):
+		set, err := api.ParseClaimSet(g.Who)
+		if err != nil {
+			continue
+		}
+		if set.Provider != p.Name || !c.match(set) {
+			continue
+		}
+		if g.Subject == api.OIDCProvider(p).GrantSubject(g.Who) {
 			subjects = append(subjects, g.Subject)
-		default:
+		} else {
 			suspended = g.Who
 		}
 	}

@@ -51,5 +51,8 @@ func (r *remote) try(ctx context.Context) error {
 // refusesClient goes by the status too, because not all providers use the standard's error code.
 func refusesClient(err error) bool {
 	refusal, ok := errors.AsType[*oauth2.RetrieveError](err)
-	return ok && (refusal.ErrorCode == "invalid_client" || refusal.Response.StatusCode == http.StatusUnauthorized)
+	if !ok {
+		return false
+	}
+	return refusal.ErrorCode == "invalid_client" || refusal.Response.StatusCode == http.StatusUnauthorized
 }
