@@ -25,7 +25,8 @@ type addressFollower interface {
 // watchAddress returns ErrAddressChanged once the machine has a new address, or nil when ctx is done.
 func (a *Agent) watchAddress(ctx context.Context) error {
 	network, ok := a.cfg.Network.(addressFollower)
-	if !ok || !a.detectedAddress || a.cfg.Dev { // With -dev, a restart would delete the cluster.
+	canFollow := ok && a.detectedAddress
+	if !canFollow || a.cfg.Dev { // With -dev, a restart would delete the cluster.
 		<-ctx.Done()
 		return nil
 	}

@@ -55,7 +55,8 @@ func (a *Agent) announceAddresses(ctx context.Context) error {
 // saveAddresses keeps the addresses on disk until ctx is done. It starts once others can depend on them.
 func (a *Agent) saveAddresses(ctx context.Context) error {
 	earlier := a.cfg.EarlierAddresses().Own
-	if a.detectedAddress && earlier.IsGlobalUnicast() && earlier != a.addresses.Record().Own {
+	earlierMayReturn := a.detectedAddress && earlier.IsGlobalUnicast()
+	if earlierMayReturn && earlier != a.addresses.Record().Own {
 		signal.Pause(ctx, config.LateAddressWait)
 	}
 	awaitJoined(ctx, a.credentials())
@@ -127,12 +128,15 @@ func (a *Agent) learnAsServer(ctx context.Context) {
 		} else if time.Since(lastLed) > sourceInterval {
 			a.addresses.Doubt()
 		}
-		if led && slices.Equal(servers, asked) && time.Now().Before(due) {
+		settled := led && slices.Equal(servers, asked)
+		if settled && time.Now().Before(due) {
 			continue
 		}
 		asked = slices.Clone(servers)
 		due = time.Now().Add(sourceInterval)
-		if newcomer || (!led && !a.askSource(ctx, servers)) { // By now, a stranger may have the address in -join.
+		// A member avoids the address in -join, because a stranger may have it by now.
+		cutOff := !newcomer && !led && !a.askSource(ctx, servers)
+		if newcomer || cutOff {
 			for _, ip := range gossip.Resolve(ctx, a.cfg.Join) {
 				servers = append(servers, netip.AddrPortFrom(ip, config.DefaultRPCPort).String())
 			}
@@ -155,14 +159,18 @@ func (a *Agent) askSource(ctx context.Context, servers []string) bool {
 	var all sync.WaitGroup
 	for i := range sources {
 		host := address.Of(servers[i])
-		if a.server != nil && (host == self.Own || host == self.External) {
+		ownAddress := host == self.Own || host == self.External
+		if a.server != nil && ownAddress {
 			continue
 		}
 		all.Go(func() {
 			source, err := a.joiner(a.credentials()).Source(ctx, servers[i])
 			if err != nil {
 				a.logger.Debug("failed to ask a server for this machine's address", "server", servers[i], "error", err)
-			} else if sources[i] = address.Of(source); sources[i] == host { // a relay, or this machine
+				return
+			}
+			sources[i] = address.Of(source)
+			if sources[i] == host { // a relay, or this machine
 				sources[i] = self.Own
 			}
 		})

@@ -101,7 +101,8 @@ func New(cfg config.Config, w io.Writer) (_ *Agent, err error) {
 	diskpressure.MakeRoomForAgent(filepath.Join(cfg.DataDir, string(api.RoleClient)))
 	a := &Agent{cfg: cfg, logger: newLogger(cfg, w)}
 	a.budgets = newBudgets(a.logger)
-	a.detectedAddress = written.Advertise == "" && (written.Bind == "" || net.ParseIP(written.Bind).IsUnspecified())
+	bindsAll := written.Bind == "" || net.ParseIP(written.Bind).IsUnspecified()
+	a.detectedAddress = written.Advertise == "" && bindsAll
 	a.reloader = config.NewReloader(written, cfg)
 	if cfg.Announce == nil {
 		a.cfg.Announce = func(message string) { a.logger.Warn(message) }

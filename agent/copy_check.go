@@ -195,7 +195,10 @@ func (c *CopyCheck) confirmed(found map[generation.Status]bool, needsAnswer bool
 	case c.onOtherHardware():
 		return false
 	}
-	return !needsAnswer || (c.server() != nil && found[generation.Leaderless])
+	if !needsAnswer {
+		return true
+	}
+	return c.server() != nil && found[generation.Leaderless]
 }
 
 func (c *CopyCheck) onOtherHardware() bool {
@@ -299,7 +302,8 @@ func TakeOver(ctx context.Context, dataDir string) (string, error) {
 	for _, role := range []api.Role{api.RoleServer, api.RoleClient} {
 		dir := i.path(string(role))
 		saved := generation.Load(dir)
-		if saved.Original == nil && exists(filepath.Join(dir, generation.UnconfirmedFile)) && len(i.PIDs()) > 0 {
+		unconfirmed := saved.Original == nil && exists(filepath.Join(dir, generation.UnconfirmedFile))
+		if unconfirmed && len(i.PIDs()) > 0 {
 			saved.Original = &saved.Record // The machine may have moved from there.
 		}
 		if saved.Original != nil {

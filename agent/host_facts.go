@@ -87,7 +87,8 @@ func probeWrites(dir string, sync bool) (time.Duration, error) {
 	block := make([]byte, 4096)
 	rand.Read(block) // Some file systems don't store zeros.
 	var samples []time.Duration
-	for began := time.Now(); len(samples) == 0 || (len(samples) < syncSamples && time.Since(began) < syncBudget); {
+	began := time.Now()
+	for {
 		start := time.Now()
 		if _, err := file.WriteAt(block, 0); err != nil || !sync {
 			return 0, writeFailure(dir, err)
@@ -96,6 +97,9 @@ func probeWrites(dir string, sync bool) (time.Duration, error) {
 			return 0, writeFailure(dir, err)
 		}
 		samples = append(samples, time.Since(start))
+		if len(samples) >= syncSamples || time.Since(began) >= syncBudget {
+			break
+		}
 	}
 	slices.Sort(samples)
 	return samples[(len(samples)-1)/2], nil

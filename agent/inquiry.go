@@ -151,8 +151,8 @@ func (q *inquiry) answerOthers(ctx context.Context, cfg config.Config,
 
 func (q *inquiry) answer(ctx context.Context, conn *identity.Conn, own *identity.Credentials, table *generation.Table) {
 	key := generation.KeyOf(conn.Peer)
-	if conn.Protocol != identity.ProtocolGeneration || key == generation.KeyOf(own.Self()) ||
-		generation.VerifyServer(own, conn.Peer) != nil {
+	fromOtherMachine := conn.Protocol == identity.ProtocolGeneration && key != generation.KeyOf(own.Self())
+	if !fromOtherMachine || generation.VerifyServer(own, conn.Peer) != nil {
 		conn.Close()
 		return
 	}

@@ -36,7 +36,10 @@ func (a *Agent) awaitStop(ctx context.Context, requested <-chan struct{}) error 
 	case <-ctx.Done():
 		return nil
 	}
-	if a.client == nil || a.cfg.Dev || a.cfg.Executable == "" || !MachineIsStopping() {
+	if a.client == nil || a.cfg.Dev {
+		return nil
+	}
+	if a.cfg.Executable == "" || !MachineIsStopping() {
 		return nil
 	}
 	if a.cfg.NotifySocket != "" {

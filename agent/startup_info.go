@@ -49,21 +49,27 @@ func (a *Agent) StartupInfo() []StartupInfo {
 // Notes returns warnings and hints to show to the user when the agent starts.
 func (a *Agent) Notes() []string {
 	notes := append([]string(nil), a.notes...)
-	loopback := net.ParseIP(a.cfg.Advertise).IsLoopback()
+	if a.server != nil && !a.cfg.Dev {
+		notes = append(notes, a.joinNotes()...)
+	}
+	if address := commandAddress(a.http.Addr().String()); address != rest.DefaultAddress {
+		notes = append(notes, "To send commands to this agent, run: export CUBE_ADDR="+address)
+	}
+	return notes
+}
+
+// joinNotes tells the user of a server how other machines can join it.
+func (a *Agent) joinNotes() (notes []string) {
 	switch {
-	case a.server == nil || a.cfg.Dev:
-	case a.bootstrapKey != nil && a.cfg.Server.BootstrapKeyFile == "" && !loopback:
-		notes = append(notes, "To form a cluster across machines, pass the same -bootstrap-key file to all servers. Alternatively, start one server without -bootstrap-expect and -join, and let the others join it")
-	case loopback:
+	case net.ParseIP(a.cfg.Advertise).IsLoopback():
 		notes = append(notes, "Only agents on this machine can join. To change that, set -bind to another address")
+	case a.bootstrapKey != nil && a.cfg.Server.BootstrapKeyFile == "":
+		notes = append(notes, "To form a cluster across machines, pass the same -bootstrap-key file to all servers. Alternatively, start one server without -bootstrap-expect and -join, and let the others join it")
 	case len(a.cfg.Join) == 0:
 		notes = append(notes, "Traffic between agents is encrypted. To add a machine, run this on that machine: cube agent -client -join "+a.cfg.Advertise)
 		if public := a.addresses.Public(); public != "" {
 			notes = append(notes, "From outside this machine's private network, use -join "+public)
 		}
-	}
-	if address := commandAddress(a.http.Addr().String()); address != rest.DefaultAddress {
-		notes = append(notes, "To send commands to this agent, run: export CUBE_ADDR="+address)
 	}
 	return notes
 }

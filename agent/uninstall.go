@@ -130,7 +130,10 @@ func (i *Installation) findServices(ctx context.Context, packaged bool) {
 			i.Services = append(i.Services, unit)
 		}
 	}
-	if packaged && property(packageService, "MainPID") == "0" && property(packageService, "LoadState") == "loaded" {
+	if !packaged {
+		return
+	}
+	if property(packageService, "MainPID") == "0" && property(packageService, "LoadState") == "loaded" {
 		i.Services = append(i.Services, packageService)
 	}
 }
@@ -333,9 +336,12 @@ func (i *Installation) removeClientState(volumes []string) error {
 			err = cmp.Or(err, removeErr)
 		}
 	}
-	kept := func(name string) bool { return !slices.Contains(volumes, name) }
-	if err != nil || exists(i.path("client", "volumes")) || slices.ContainsFunc(i.Docker.Volumes, kept) {
+	if err != nil {
 		return err
+	}
+	kept := func(name string) bool { return !slices.Contains(volumes, name) }
+	if exists(i.path("client", "volumes")) || slices.ContainsFunc(i.Docker.Volumes, kept) {
+		return nil
 	}
 	return dirtree.Remove(i.path("client"))
 }

@@ -68,8 +68,11 @@ func (c *Config) completeAddresses() error {
 	if c.Bind == "" {
 		c.Bind = "0.0.0.0"
 		ip := net.ParseIP(own)
-		onlyOwn := c.Advertise == own || (c.Advertise == "" && !c.Server.Enabled)
-		if onlyOwn && ((public != "" && !isPublic(ip)) || ip.To4() == nil) {
+		plainClient := c.Advertise == "" && !c.Server.Enabled
+		onlyOwn := c.Advertise == own || plainClient
+		privateBesidePublic := public != "" && !isPublic(ip)
+		privateOrIPv6 := privateBesidePublic || ip.To4() == nil
+		if onlyOwn && privateOrIPv6 {
 			// A client on a private network has no reason to listen on a public address. A server does: it can't know
 			// by which address people will join it or log in.
 			c.Bind = own
@@ -113,8 +116,10 @@ func (c *Config) EarlierAddresses() address.Record {
 // that address. Otherwise, it is only a setting, which a copy has too. The configuration must be complete.
 func (c *Config) MachineAddress() netip.Addr {
 	advertise := address.Of(c.Advertise)
-	_, isHost := c.Network.(hostNetwork)
-	if !isHost || advertise.IsLoopback() || interfaceOf(advertise.String()) != "" {
+	if _, isHost := c.Network.(hostNetwork); !isHost {
+		return advertise
+	}
+	if advertise.IsLoopback() || interfaceOf(advertise.String()) != "" {
 		return advertise
 	}
 	own, _ := c.Network.DefaultAddress()

@@ -13,8 +13,11 @@ import (
 // Check returns an error if a setting is invalid, or if a file that the agent needs is missing or malformed. It doesn't
 // open any ports or write any files, so it is safe to call while an agent is running with the same configuration.
 func (c Config) Check() error {
-	if err := c.completeForCheck(); err != nil || c.Dev || c.hasStarted() {
-		return err // Operators may delete the invitation and the bootstrap key after the agent has joined.
+	if err := c.completeForCheck(); err != nil {
+		return err
+	}
+	if c.Dev || c.hasStarted() {
+		return nil // Operators may delete the invitation and the bootstrap key after the agent has joined.
 	}
 	if c.Invitation == nil && c.InviteFile != "" {
 		if _, err := ReadInvitation(c.InviteFile); err != nil {

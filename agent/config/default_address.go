@@ -26,15 +26,20 @@ func (h hostNetwork) DefaultAddress() (advertise, public string) {
 
 func (h hostNetwork) defaultAddress(all []hostAddress, route net.IP) (advertise, public string) {
 	for _, a := range all {
-		if isPublic(a.ip) && (public == "" || a.ip.Equal(route)) {
+		if !isPublic(a.ip) {
+			continue
+		}
+		if public == "" || a.ip.Equal(route) {
 			public = a.ip.String()
 		}
 	}
 	if slices.ContainsFunc(all, h.isEarlier) {
 		return h.earlier.String(), public
 	}
-	if now := address.Of(route.String()); address.IsPublic(h.earlier) && address.IsPublic(now) &&
-		now.Is4() == h.earlier.Is4() { // A cluster on public addresses may not reach a VPN that was added since.
+	// A cluster on public addresses may not reach a VPN that was added since.
+	now := address.Of(route.String())
+	stillPublic := address.IsPublic(h.earlier) && address.IsPublic(now)
+	if stillPublic && now.Is4() == h.earlier.Is4() {
 		return now.String(), public
 	}
 	return chooseAddress(all, route, h.routeToCluster).String(), public
@@ -51,7 +56,7 @@ func chooseAddress(all []hostAddress, route net.IP, toCluster func() net.IP) net
 		}
 		return ""
 	}
-	if route.To4() != nil && !isPublic(route) && deviceOf(route) != "" {
+	if isPrivateIPv4(route) && deviceOf(route) != "" {
 		return route
 	}
 	if ip := toCluster(); deviceOf(ip) != "" {
@@ -60,7 +65,7 @@ func chooseAddress(all []hostAddress, route net.IP, toCluster func() net.IP) net
 	for _, a := range all {
 		// Some providers put a private address next to the public one, which only their own gateway can reach.
 		besidePublic := route.To4() != nil && a.device == deviceOf(route)
-		if a.ip.To4() != nil && !isPublic(a.ip) && !besidePublic {
+		if isPrivateIPv4(a.ip) && !besidePublic {
 			return a.ip
 		}
 	}
@@ -80,6 +85,8 @@ func isHostOnly(device string) bool {
 	return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(device, p) })
 }
 
+func isPrivateIPv4(ip net.IP) bool { return ip.To4() != nil && !isPublic(ip) }
+
 func hostAddresses() (all []hostAddress) {
 	devices, _ := net.Interfaces() // Without the list, the agent stays on loopback and says so.
 	for _, device := range devices {
@@ -88,7 +95,11 @@ func hostAddresses() (all []hostAddress) {
 		}
 		addresses, _ := device.Addrs() // a deleted interface has none
 		for _, a := range addresses {
-			if n, ok := a.(*net.IPNet); ok && n.IP.IsGlobalUnicast() && !api.IsLoopbackAlias(n.IP.String()) {
+			n, ok := a.(*net.IPNet)
+			if !ok {
+				continue
+			}
+			if n.IP.IsGlobalUnicast() && !api.IsLoopbackAlias(n.IP.String()) {
 				all = append(all, hostAddress{device.Name, n.IP})
 			}
 		}

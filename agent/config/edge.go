@@ -62,7 +62,10 @@ func (f *edgeFile) apply(agent *Config) error {
 }
 
 func checkPort(key string, port *int) error {
-	if port != nil && (*port < 1 || *port > 65535) {
+	if port == nil {
+		return nil
+	}
+	if *port < 1 || *port > 65535 {
 		return fmt.Errorf("%s must be between 1 and 65535, got %d", key, *port)
 	}
 	return nil
@@ -72,17 +75,19 @@ func checkPort(key string, port *int) error {
 // public addresses that an edge needs to listen on.
 func (c *Config) completeEdge() error {
 	e := &c.Edge
-	switch {
-	case !e.Enabled: // The node can become an edge later.
-	case !c.Client.Enabled && c.Dev:
-		e.Enabled = false
-	case !c.Client.Enabled:
-		return errors.New("an edge must also be a client: set -client")
-	case e.ProxyProtocol && len(e.TrustedProxies) == 0:
-		return errors.New("edge.proxy_protocol requires edge.trusted_proxies with the addresses of your load balancers")
-	case cmp.Or(e.HTTPPort, 80) == cmp.Or(e.HTTPSPort, 443):
-		return errors.New("edge.http_port and edge.https_port must be different")
+	if e.Enabled {
+		switch {
+		case !c.Client.Enabled && c.Dev:
+			e.Enabled = false
+		case !c.Client.Enabled:
+			return errors.New("an edge must also be a client: set -client")
+		case e.ProxyProtocol && len(e.TrustedProxies) == 0:
+			return errors.New("edge.proxy_protocol requires edge.trusted_proxies with the addresses of your load balancers")
+		case cmp.Or(e.HTTPPort, 80) == cmp.Or(e.HTTPSPort, 443):
+			return errors.New("edge.http_port and edge.https_port must be different")
+		}
 	}
+	// A node that is no edge gets the default too, because it can become one later.
 	e.Bind = cmp.Or(e.Bind, c.Bind)
 	if address, _ := netip.ParseAddr(e.Bind); address.IsUnspecified() {
 		e.Bind = ""

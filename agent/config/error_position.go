@@ -118,7 +118,10 @@ func (p *positionSearch) try() (gone, valid bool) {
 		return false, false
 	}
 	err := p.check()
-	return err == nil || (!errors.Is(err, errIncomplete) && err.Error() != p.message), err == nil
+	if err == nil {
+		return true, true
+	}
+	return !errors.Is(err, errIncomplete) && err.Error() != p.message, false
 }
 
 // syntaxError is an error from the HCL library. Its text includes the position.

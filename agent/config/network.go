@@ -78,8 +78,9 @@ func (h hostNetwork) isEarlier(a hostAddress) bool { return a.ip.Equal(h.earlier
 func (h hostNetwork) FollowAddress(address string) (replacement func() string) {
 	device, start := interfaceOf(address), time.Now()
 	return func() string {
-		if earlier := h.earlier.String(); h.earlier.IsGlobalUnicast() && earlier != address &&
-			time.Since(start) < LateAddressWait {
+		earlier := h.earlier.String()
+		movedAtStart := h.earlier.IsGlobalUnicast() && earlier != address
+		if movedAtStart && time.Since(start) < LateAddressWait {
 			if slices.ContainsFunc(hostAddresses(), h.isEarlier) {
 				return earlier
 			}
@@ -94,7 +95,10 @@ func (h hostNetwork) FollowAddress(address string) (replacement func() string) {
 		}
 		lost, _ := netip.ParseAddr(address)
 		now, _ := hostNetwork{join: h.join, earlier: lost}.DefaultAddress()
-		if now != address && (interfaceOf(now) == device || defaultRoute().String() == now) {
+		if now == address {
+			return ""
+		}
+		if interfaceOf(now) == device || defaultRoute().String() == now {
 			return now
 		}
 		return ""

@@ -85,7 +85,8 @@ func (p *Pool) stayJoined(ctx context.Context, join []string) {
 				p.log.Debug(f.String())
 			}
 		}
-		if wasAlone && !alone && reached > 0 {
+		foundOthers := wasAlone && !alone
+		if foundOthers && reached > 0 {
 			p.log.Info("joined the cluster", "members", p.list.NumMembers())
 		}
 		wasAlone = alone
@@ -218,11 +219,14 @@ func (p *Pool) joinAll(ctx context.Context, targets []string) (reached int, fail
 
 // joinOne exchanges state with the agent at target. If no member admits to that address, it finds out whose it is.
 func (p *Pool) joinOne(target string) error {
-	_, err := p.list.Join([]string{target})
-	if err == nil && address.Of(target).IsGlobalUnicast() && slices.Contains(p.missing([]string{target}), target) {
-		_, err = p.askForServers(target)
+	if _, err := p.list.Join([]string{target}); err != nil {
+		return err
 	}
-	return err
+	if address.Of(target).IsGlobalUnicast() && slices.Contains(p.missing([]string{target}), target) {
+		_, err := p.askForServers(target)
+		return err
+	}
+	return nil
 }
 
 // Resolve returns the IP addresses of the given hosts, which may have a port. It skips hosts that it can't resolve.

@@ -58,11 +58,17 @@ func encodeMeta(m api.Member, incarnation uint64) ([]byte, error) {
 	return append(append(b, byte(len(external))), external...), nil
 }
 
+// isValidName reports whether a role and an ID can make up a member's name.
+func isValidName(role api.Role, id string) bool {
+	knownRole := role == api.RoleServer || role == api.RoleClient
+	return knownRole && id != ""
+}
+
 // decodeNode converts a memberlist node to a Member with status alive.
 func decodeNode(n *memberlist.Node) (m api.Member, incarnation uint64, err error) {
 	role, id, ok := strings.Cut(n.Name, ":")
 	m = api.Member{ID: id, Role: api.Role(role), Status: api.MemberAlive, GossipAddr: n.Address()}
-	if !ok || id == "" || (m.Role != api.RoleServer && m.Role != api.RoleClient) {
+	if !ok || !isValidName(m.Role, id) {
 		return m, 0, fmt.Errorf("invalid member name %.80q", n.Name)
 	}
 	b := n.Meta

@@ -59,7 +59,10 @@ func (t *memberTable) markLeaving(name string, incarnation uint64) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	e, ok := t.known[name]
-	if !ok || e.incarnation != incarnation || e.leaving {
+	if !ok {
+		return false
+	}
+	if e.incarnation != incarnation || e.leaving {
 		return false
 	}
 	e.leaving = true
@@ -159,8 +162,10 @@ func (t *memberTable) servers(cluster string) (live []api.Member) {
 	defer t.mu.Unlock()
 	for _, e := range t.known {
 		m := &e.member
-		if m.Role == api.RoleServer && m.Status == api.MemberAlive && m.RPCAddr != "" &&
-			!otherCluster(cluster, m.ClusterID) {
+		if !isLiveServer(m) {
+			continue
+		}
+		if m.RPCAddr != "" && !otherCluster(cluster, m.ClusterID) {
 			live = append(live, *m)
 		}
 	}
@@ -177,14 +182,17 @@ func (t *memberTable) externalAddress(name string) string {
 	return ""
 }
 
+func isLiveServer(m *api.Member) bool { return m.Role == api.RoleServer && m.Status == api.MemberAlive }
+
 // reap deletes failed and departed members whose retention period has expired.
 func (t *memberTable) reap(now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for name, e := range t.known {
 		age := now.Sub(e.since)
-		if (e.member.Status == api.MemberLeft && age > leftRetention) ||
-			(e.member.Status == api.MemberFailed && age > failedRetention) {
+		leftLongAgo := e.member.Status == api.MemberLeft && age > leftRetention
+		failedLongAgo := e.member.Status == api.MemberFailed && age > failedRetention
+		if leftLongAgo || failedLongAgo {
 			delete(t.known, name)
 		}
 	}

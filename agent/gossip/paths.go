@@ -36,7 +36,8 @@ func (p *paths) to(m api.Member) []string {
 	own, self := m.GossipAddr, p.self.Record()
 	host := address.Of(p.externalOf(m))
 	sameMachine := !self.External.IsValid() && address.Of(own) == self.Own
-	if !host.IsValid() || host == self.External || sameMachine { // Many routers don't lead back into their own network.
+	sameNetwork := sameMachine || host == self.External // Many routers don't lead back into their own network.
+	if !host.IsValid() || sameNetwork {
 		return []string{own}
 	}
 	external := address.WithHost(own, host.String())

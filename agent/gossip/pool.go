@@ -92,7 +92,7 @@ type Pool struct {
 // New opens the gossip port and creates a pool with this agent as its only member. If the port is in use, the error
 // wraps syscall.EADDRINUSE. The caller must call Run or Close.
 func New(c Config) (*Pool, error) {
-	if c.Self.ID == "" || (c.Self.Role != api.RoleServer && c.Self.Role != api.RoleClient) {
+	if !isValidName(c.Self.Role, c.Self.ID) {
 		return nil, api.Errorf(api.CodeInvalid, "gossip configuration requires a role and an ID")
 	}
 	if c.Logger == nil {
@@ -271,7 +271,7 @@ func (p *Pool) deliver(ctx context.Context) {
 func (p *Pool) otherServers() []string {
 	var out []string
 	for _, m := range p.Members() {
-		if m.Role == api.RoleServer && m.Status == api.MemberAlive && m.ID != p.id {
+		if isLiveServer(&m) && m.ID != p.id {
 			out = append(out, p.gossipAddresses(m)...)
 		}
 	}

@@ -28,11 +28,13 @@ const detourSeparator = ">"
 func (p *Pool) detours() (fields []string) {
 	for _, m := range p.table.servers(p.cluster()) {
 		own := address.Of(m.GossipAddr)
-		switch at := p.paths.reached(own); {
-		case !at.IsValid() || m.ExternalAddress != "":
-		case address.IsPublic(own): // The caller may not have this machine's way there.
+		at := p.paths.reached(own)
+		if !at.IsValid() || m.ExternalAddress != "" {
+			continue
+		}
+		if address.IsPublic(own) { // The caller may have no route to the address that this machine uses.
 			fields = append(fields, m.RPCAddr)
-		default:
+		} else {
 			fields = append(fields, own.String()+detourSeparator+at.String())
 		}
 	}
@@ -85,7 +87,9 @@ func (p *Pool) askForServers(target string) ([]string, error) {
 	servers, err := readDiscovery(conn)
 	if len(servers) > 0 {
 		self, marked := strings.CutPrefix(servers[0], selfPrefix)
-		if own, at := address.Of(self), address.Of(target); marked && at != own && at.IsGlobalUnicast() {
+		own, at := address.Of(self), address.Of(target)
+		isDetour := at != own && at.IsGlobalUnicast()
+		if marked && isDetour {
 			p.paths.noteReached(own, at)
 			servers[0] = address.WithHost(self, at.String()) // This address has just worked.
 		}

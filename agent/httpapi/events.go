@@ -60,14 +60,15 @@ func events(service api.Events) http.HandlerFunc {
 			}
 			return control.Flush()
 		})
-		switch {
-		case err == nil || r.Context().Err() != nil:
-		case !started:
-			httpio.WriteError(w, err)
-		default:
-			lines.Encode(rest.EventLine{Error: &api.Error{Code: api.CodeOf(err),
-				Message: err.Error()}}) // an error only means that the client has disconnected
+		if err == nil || r.Context().Err() != nil {
+			return
 		}
+		if !started {
+			httpio.WriteError(w, err)
+			return
+		}
+		lines.Encode(rest.EventLine{Error: &api.Error{Code: api.CodeOf(err),
+			Message: err.Error()}}) // an error only means that the client has disconnected
 	}
 }
 

@@ -18,12 +18,14 @@ import (
 
 // IsWebSocket reports whether r opens a WebSocket on a route that supports it.
 func IsWebSocket(r *http.Request) bool {
-	return r.Method == http.MethodGet && strings.EqualFold(r.Header.Get("Upgrade"), "websocket") &&
-		slices.ContainsFunc([]Route{RouteWatch, RouteExecWebSocket}, func(route Route) bool {
-			pattern := strings.Replace(strings.TrimPrefix(route.Pattern, "GET "), "{id}", "*", 1)
-			matches, _ := path.Match(pattern, r.URL.EscapedPath()) // The patterns are valid.
-			return matches
-		})
+	if r.Method != http.MethodGet || !strings.EqualFold(r.Header.Get("Upgrade"), "websocket") {
+		return false
+	}
+	return slices.ContainsFunc([]Route{RouteWatch, RouteExecWebSocket}, func(route Route) bool {
+		pattern := strings.Replace(strings.TrimPrefix(route.Pattern, "GET "), "{id}", "*", 1)
+		matches, _ := path.Match(pattern, r.URL.EscapedPath()) // The patterns are valid.
+		return matches
+	})
 }
 
 const (

@@ -31,8 +31,11 @@ var forwardingByPath = sync.OnceValue(func() map[string]forwarding {
 // Local reports whether r should be handled by the receiving agent rather than forwarded to the leader.
 func Local(r *http.Request) bool {
 	f := forwardingByPath()[r.URL.Path]
-	return f == neverForward || (httpio.IsSet(r.URL.Query(), "stale") &&
-		(r.Method == http.MethodGet || f == forwardUnlessStale))
+	if f == neverForward {
+		return true
+	}
+	mayBeStale := r.Method == http.MethodGet || f == forwardUnlessStale
+	return httpio.IsSet(r.URL.Query(), "stale") && mayBeStale
 }
 
 // AllowedWithoutLeader reports whether r can be served by any server while the cluster has no leader. This applies to

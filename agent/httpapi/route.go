@@ -135,7 +135,11 @@ func (r Route) parameter() string {
 // deniedToBrowsers reports whether the route could be used to gain access that outlasts a browser token. Browser tokens
 // are more exposed than other tokens, so they expire quickly. These routes would let an attacker get around that limit.
 func (r Route) deniedToBrowsers() bool {
-	return r.extendsAccess || (!r.safeForBrowsers && (r.Capability == api.CapAccess || r.Capability == api.CapOperator))
+	if r.extendsAccess {
+		return true
+	}
+	administrative := r.Capability == api.CapAccess || r.Capability == api.CapOperator
+	return administrative && !r.safeForBrowsers
 }
 
 // deniedToSSO is like deniedToBrowsers. Access must end soon after the provider has disabled an account. A code is

@@ -123,7 +123,8 @@ func (call backupCall[In]) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	out.during(func() { last, err = call(r.Context(), httpio.Param(r, "name"), in, out.report, m) })
 	last.Done = true
 	err = orShutdown(r, err)
-	if err != nil && !out.started && len(last.Backups) == 0 {
+	nothingToReport := !out.started && len(last.Backups) == 0
+	if err != nil && nothingToReport {
 		httpio.WriteError(w, err)
 		return
 	}

@@ -35,7 +35,10 @@ func write[T any](f requestFunc[T]) http.HandlerFunc {
 
 // orShutdown returns the error of a write, unless the server's shutdown has cut it short. The caller may then retry.
 func orShutdown(r *http.Request, err error) error {
-	if err != nil && !api.NothingWritten(err) && errors.Is(context.Cause(r.Context()), context.Canceled) {
+	if err == nil || api.NothingWritten(err) {
+		return err
+	}
+	if errors.Is(context.Cause(r.Context()), context.Canceled) {
 		return api.Errorf(api.CodeUnknown, "the server stopped before it had finished")
 	}
 	return err

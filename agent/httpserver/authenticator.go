@@ -117,7 +117,8 @@ func authenticateSession(sender func(context.Context) (api.Role, string), record
 		} else {
 			caller = api.Caller{Name: "server/" + id, Subject: "server:" + id, Method: api.AuthCertificate, Owner: true}
 		}
-		if role != api.RoleServer || err != nil || caller.Subject == "" {
+		hasCaller := err == nil && caller.Subject != ""
+		if role != api.RoleServer || !hasCaller {
 			record(api.AuditEntry{Who: string(role) + "/" + id, Method: api.AuthCertificate, Action: "authenticate",
 				Detail: "API request without a user"})
 			writeUnauthenticated(w, api.AuthenticationRequired())
@@ -193,7 +194,8 @@ func (a *authenticator) serveWithToken(w http.ResponseWriter, r *http.Request) {
 	defer chargeSignedIn(r, a.signedIn)()
 	ctx, cancel := context.WithCancel(api.WithCaller(r.Context(), token.Caller(a.source(r))))
 	defer cancel()
-	if !httpapi.IsLogin(r) && !httpapi.IsSignIn(r) && !httpapi.IsLogout(r) { // These requests revoke their own token.
+	revokesOwnToken := httpapi.IsLogin(r) || httpapi.IsSignIn(r) || httpapi.IsLogout(r)
+	if !revokesOwnToken {
 		watch := time.AfterFunc(tokenCheckInterval, func() { a.abortWhenInvalid(ctx, cancel, token.ID) })
 		defer watch.Stop()
 	}

@@ -97,7 +97,10 @@ const maxNamedWaiting = 5
 
 // withWaiting adds the instances that wait for a server to err. Only the agent's owner may see their names.
 func (c *clientAPI) withWaiting(ctx context.Context, err error) error {
-	if peer, isLocal := localPeerFrom(ctx); !isLocal || !local.IsOwner(peer.uid) || c.upstream.Unaccepted() {
+	if peer, isLocal := localPeerFrom(ctx); !isLocal || !local.IsOwner(peer.uid) {
+		return err
+	}
+	if c.upstream.Unaccepted() {
 		return err
 	}
 	waiting := c.upstream.Waiting(ctx)

@@ -72,8 +72,10 @@ func (f *forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		return done, known
 	})
+	if answered {
+		return
+	}
 	switch {
-	case answered:
 	case httpapi.AllowedWithoutLeader(r):
 		f.next.ServeHTTP(w, r)
 	case unreachable != nil:
@@ -149,7 +151,8 @@ func (f *forwarder) forward(w http.ResponseWriter, r *http.Request, leaderID str
 			return true, nil
 		}
 		abortIfGone(r)
-		if body.replayable && (r.Method == http.MethodGet || errors.Is(err, replica.ErrNotSent)) {
+		safeToRepeat := r.Method == http.MethodGet || errors.Is(err, replica.ErrNotSent)
+		if body.replayable && safeToRepeat {
 			return false, err
 		}
 		httpio.WriteError(w, api.Errorf(api.CodeUnknown,

@@ -68,8 +68,9 @@ func isInternalRoute(path string) bool {
 // checkHostAndOrigin rejects requests from other websites, including those that use DNS rebinding. name is the agent's
 // name.
 func checkHostAndOrigin(r *http.Request, name string) error {
+	knownHost := isLocalHost(r.Host, name) || askedForCubeServer(r) || cameThroughEdge(r)
 	switch {
-	case !isLocalHost(r.Host, name) && !askedForCubeServer(r) && !cameThroughEdge(r):
+	case !knownHost:
 		return api.Errorf(api.CodeForbidden, "host name %.80q is not allowed: use localhost or an IP address", r.Host)
 	case httpio.IsCrossOrigin(r) && !website.FollowsLink(r):
 		return api.Errorf(api.CodeForbidden, "cross-origin requests are not allowed")

@@ -30,7 +30,8 @@ func acceptEdges(uiHostFor func(edgeKey string) string, next http.Handler) http.
 		r.Header.Del(rest.HeaderEdgeKey)
 		first, _, _ := strings.Cut(r.Header.Get("X-Forwarded-For"), ",")
 		browser, err := netip.ParseAddr(first)
-		if err != nil || r.TLS == nil || !isForUIHost(r, uiHostFor(key)) {
+		wellFormed := err == nil && r.TLS != nil
+		if !wellFormed || !isForUIHost(r, uiHostFor(key)) {
 			w.Header().Set("Connection", "close")                         // see restrictAccess
 			_ = http.NewResponseController(w).SetReadDeadline(time.Now()) // Otherwise net/http waits for the body.
 			httpio.WriteError(w, api.Errorf(api.CodeForbidden,
@@ -49,7 +50,10 @@ func acceptEdges(uiHostFor func(edgeKey string) string, next http.Handler) http.
 func isForUIHost(r *http.Request, uiHost string) bool {
 	host := api.CanonicalHost((&url.URL{Host: r.Host}).Hostname())
 	origin := r.Header.Get("Origin")
-	return uiHost != "" && host == uiHost && (origin == "" || origin == "https://"+r.Host)
+	if uiHost == "" || host != uiHost {
+		return false
+	}
+	return origin == "" || origin == "https://"+r.Host
 }
 
 // cameThroughEdge reports whether acceptEdges has verified that r is for the UI's host name.

@@ -22,7 +22,10 @@ func (e *Exporter) clientMetrics(ctx context.Context, s *scrape) error {
 	restarts := s.counters("cube_instance_restarts_total", "Number of times the instance has restarted on this node.")
 	permissions := api.PermissionsFrom(ctx)
 	for _, m := range slots {
-		if (m.Job == "" && !permissions.SeesAll()) || (m.Job != "" && !permissions.Sees(m.Job)) {
+		if m.Job == "" && !permissions.SeesAll() {
+			continue
+		}
+		if m.Job != "" && !permissions.Sees(m.Job) {
 			continue
 		}
 		name := taskLabels(m.Job, m.Task, "slot", strconv.Itoa(int(m.Slot)))

@@ -79,13 +79,14 @@ type Membership interface {
 
 // complete sets the defaults and returns an error if a required field is missing.
 func (c *Config) complete() error {
+	expectsPeers := c.Joining || c.BootstrapExpect > 1
 	switch {
 	case c.Credentials == nil || c.DataDir == "" || c.Advertise == "":
 		return api.Errorf(api.CodeInvalid,
 			"server configuration requires credentials, a data directory and an advertise address")
 	case c.Listener == nil || c.Dial == nil || c.Membership == nil:
 		return api.Errorf(api.CodeInvalid, "server configuration requires a listener, a dialer and a gossip pool")
-	case c.Dev && (c.Joining || c.BootstrapExpect > 1):
+	case c.Dev && expectsPeers:
 		return api.Errorf(api.CodeInvalid,
 			"-join and -bootstrap-expect cannot be used with -dev, which starts a single server")
 	case c.BootstrapExpect < 0:

@@ -78,7 +78,9 @@ func (f *feed) runUntilLeaderChanges(ctx context.Context) {
 		signal.Wait(ctx, changed, time.Time{})
 		cancel()
 	}()
-	if latest := f.latest.Load(); !hasLeader && latest != nil && !latest.stale {
+	latest := f.latest.Load()
+	hasFreshResult := latest != nil && !latest.stale
+	if !hasLeader && hasFreshResult {
 		signal.Pause(ctx, electionWait)
 	}
 	var index uint64
@@ -90,7 +92,8 @@ func (f *feed) runUntilLeaderChanges(ctx context.Context) {
 			// next time without blocking.
 			r, _ = f.read(ctx, 0, true)
 		}
-		if r.body != nil || (ctx.Err() == nil && r.code != api.CodeRoleEnded) {
+		interrupted := ctx.Err() != nil || r.code == api.CodeRoleEnded
+		if r.body != nil || !interrupted {
 			f.publish(r)
 		}
 		signal.Pause(ctx, f.pause(r.code, next != index, time.Since(started)))
