@@ -55,10 +55,10 @@ func (u *tagUse) asksNode(pull api.PullPolicy, p Purpose) bool {
 	if pull != api.PullNone {
 		return true
 	}
-	if p != ForSubmit || u.localPin != "" {
+	if p != ForSubmit || u.localPin() != "" {
 		return false
 	}
-	return u.pin == "" || u.task.Pull == api.PullNever
+	return u.digest() == "" || u.task.Pull == api.PullNever
 }
 
 // pinLocalImages adds a local pin to each image that a job takes from its node. It leaves the others to the registries.
@@ -82,7 +82,7 @@ func (s *Service) pinLocalImages(ctx context.Context, jobs []*api.Job, pull api.
 	all.Wait()
 	for i, u := range uses {
 		l := lookups[i]
-		nodeImageForbidden := u.job.NoHost && u.localPin == ""
+		nodeImageForbidden := u.job.NoHost && u.localPin() == ""
 		if u.task.Pull == api.PullNever && nodeImageForbidden {
 			return pins, u.refuseNodeImage(`, or remove the pull policy "never"`)
 		}
@@ -95,7 +95,7 @@ func (s *Service) pinLocalImages(ctx context.Context, jobs []*api.Job, pull api.
 		if pin := u.chooseLocal(l, pull); pin != "" {
 			*u.image += "@" + pin
 			u.preferNode(l.chosen, s.replica.Snapshot().Job(u.job.Name))
-		} else if l.pin != "" && u.pin != "" && l.pin != u.pin {
+		} else if l.pin != "" && u.digest() != "" && l.pin != u.digest() {
 			pins.outdated[u.image] = true
 		}
 	}
@@ -111,8 +111,8 @@ func (s *Service) lookUpLocal(ctx context.Context, u *tagUse, pull api.PullPolic
 	snapshot := s.replica.Snapshot()
 	q := u.query()
 	// An image stays local after it has been pushed, or the push would restart the task for nothing.
-	staysLocal := u.localPin != "" && !u.wantsPull(pull)
-	q.OnNode = &model.LocalImageQuery{Digest: u.pin, Keep: p == ForSubmit,
+	staysLocal := u.localPin() != "" && !u.wantsPull(pull)
+	q.OnNode = &model.LocalImageQuery{Digest: u.digest(), Keep: p == ForSubmit,
 		Always: u.task.Pull == api.PullNever || staysLocal}
 	allows := scheduler.Allows(u.job, u.task)
 	nodes := slices.DeleteFunc(s.nodesToAsk(snapshot, q), func(n *api.Node) bool { return !n.Ready() || !allows(n) })
@@ -197,7 +197,7 @@ func (s *Service) lacksOwnSession(u *tagUse) bool {
 func (u *tagUse) checkPresent(l localLookup) error {
 	const fix = "build or load it on the node, or remove the pull policy \"never\""
 	switch {
-	case api.IsLocalPin(l.pin), l.err != nil && u.localPin != "":
+	case api.IsLocalPin(l.pin), l.err != nil && u.localPin() != "":
 		return nil
 	case l.err != nil:
 		return refuseTask(u.job, u.task, fmt.Sprintf("image %s is never pulled, and Cube can't look for it: %v", *u.image, l.err))
@@ -216,7 +216,7 @@ func (u *tagUse) chooseLocal(l localLookup, pull api.PullPolicy) string {
 	case pull != api.PullNone && l.err == nil && u.wantsPull(pull):
 		return ""
 	}
-	return u.localPin
+	return u.localPin()
 }
 
 func (u *tagUse) localWarnings(l localLookup, pull api.PullPolicy) (found []api.Problem) {
@@ -226,14 +226,14 @@ func (u *tagUse) localWarnings(l localLookup, pull api.PullPolicy) (found []api.
 	if usesLocal && mayNotAsk {
 		return []api.Problem{wording.LocalImageUnknown(job, image, "that needs the host capability")}
 	}
-	if l.err != nil && u.localPin != "" {
+	if l.err != nil && u.localPin() != "" {
 		return []api.Problem{wording.LocalImageUnknown(job, image, l.err.Error())}
 	}
 	missingOnNode := l.pin == "" && l.node != ""
 	if usesLocal && missingOnNode {
 		return []api.Problem{wording.LocalImageUnknown(job, image, l.node+" has no image with that name")}
 	}
-	if u.localPin != "" && !usesLocal {
+	if u.localPin() != "" && !usesLocal {
 		return []api.Problem{wording.JobWarning(job,
 			fmt.Sprintf("image %s was built or loaded on a node, but now comes from its registry", image),
 			`If that is not yours, revert, and set the pull policy "never".`)}
@@ -244,7 +244,7 @@ func (u *tagUse) localWarnings(l localLookup, pull api.PullPolicy) (found []api.
 	if u.wantsPull(pull) {
 		found = append(found, wording.LocalImageNotPulled(job, image, l.node))
 	}
-	if l.machines > 1 && l.pin != u.localPin {
+	if l.machines > 1 && l.pin != u.localPin() {
 		found = append(found, wording.LocalImageOfNode(job, image, l.node))
 	}
 	return found

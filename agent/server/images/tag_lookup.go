@@ -36,15 +36,16 @@ type lookup struct {
 }
 
 // lookUp asks for the digest of a tag that the uses share. Servers never contact a registry themselves.
-func (s *Service) lookUp(ctx context.Context, snapshot *fsm.Snapshot, uses []*tagUse) (l lookup) {
+func (s *Service) lookUp(ctx context.Context, snapshot *fsm.Snapshot, uses []*tagUse, pull api.PullPolicy) (l lookup) {
 	u := uses[0]
 	if err := s.lookups.Wait(ctx, u.job.RootNamespace(), share.Soft(maxLookups)); err != nil {
 		return lookup{err: errors.New("too many images are being looked up")}
 	}
 	defer s.lookups.Release(u.job.RootNamespace(), 1)
 	q := u.query()
-	q.Pinned = q.NoHost || slices.ContainsFunc(uses, func(u *tagUse) bool { return u.pin != "" })
-	q.Local = !slices.ContainsFunc(uses, func(u *tagUse) bool { return !u.prefersLocal })
+	q.Pinned = q.NoHost || slices.ContainsFunc(uses, func(u *tagUse) bool { return u.digest() != "" })
+	wantsUpdates := func(u *tagUse) bool { return u.task.Pull != api.PullMissing }
+	q.Local = pull != api.PullAll && !slices.ContainsFunc(uses, wantsUpdates)
 	nodes := s.nodesToAsk(snapshot, q)
 	l.machines = countMachines(nodes)
 	for _, n := range nodes[:min(len(nodes), maxAskedNodes)] {
@@ -54,7 +55,7 @@ func (s *Service) lookUp(ctx context.Context, snapshot *fsm.Snapshot, uses []*ta
 		}
 		if err == nil {
 			outdated := func(u *tagUse) bool {
-				return u.runsUnpinned && !q.NoHost && s.runsOther(ctx, snapshot, u, answer.Digest)
+				return u.runsUnpinned() && !q.NoHost && s.runsOther(ctx, snapshot, u, answer.Digest)
 			}
 			return lookup{digest: answer.Digest, node: n.Name, machines: l.machines,
 				outdated: answer.Digest != "" && slices.ContainsFunc(uses, outdated)}

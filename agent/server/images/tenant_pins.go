@@ -33,7 +33,7 @@ func (s *Service) checkWrittenPins(ctx context.Context, jobs []*api.Job) error {
 			}
 		}
 	}
-	lookups, err := s.lookUpAll(ctx, written, func(*tagUse) bool { return true })
+	lookups, err := s.lookUpAll(ctx, written, api.PullAll, func(*tagUse) bool { return true })
 	if err != nil {
 		return err
 	}
@@ -84,8 +84,8 @@ func (l lookup) triedRegistry() bool {
 	return l.machines > 0 && api.CodeOf(l.err) != api.CodeNotSupported
 }
 
-// losesNodeImage reports whether the task runs what its node has under the tag, which its new version may not.
-func (u *tagUse) losesNodeImage() bool { return u.job.NoHost && u.runsUnpinned }
+// losesNodeImage reports whether the task runs what its node has under the tag, but its new version may not do so.
+func (u *tagUse) losesNodeImage() bool { return u.job.NoHost && u.runsUnpinned() }
 
 // checkResolved refuses a tag that has got no digest, if the submitter lacks api.CapHost. The node would refuse it too,
 // but perhaps only at the next restart.
