@@ -55,7 +55,8 @@ func (s *Service) tokenWithHash(hash string) (api.Token, error) {
 // tokenWithID returns an error unless the token is valid. The token of a task has no row to return.
 func (s *Service) tokenWithID(id string) (fsm.StoredToken, error) {
 	if strings.HasPrefix(id, api.TaskTokenPrefix) {
-		return fsm.StoredToken{}, checkTaskToken(s.replica.Snapshot(), id)
+		_, err := checkTaskToken(s.replica.Snapshot(), id)
+		return fsm.StoredToken{}, err
 	}
 	t, valid := s.replica.Snapshot().Token(id, s.replica.Time())
 	if !valid {

@@ -31,7 +31,7 @@ func (s *Service) CheckHostConsent(ctx context.Context, jobs []*api.Job, accepte
 	code := api.CodeConflict
 	var refused []string
 	for _, q := range all {
-		if q.locksOut && !isAdministrator(ctx) {
+		if q.locksOut && !isAdministrator(ctx) { // Only an administrator may lock others out.
 			code = api.CodeForbidden
 		} else if slices.Contains(accepted, q.name) {
 			continue
@@ -163,7 +163,10 @@ func (s *Service) granteesWithoutHost(snapshot *fsm.Snapshot, namespace string) 
 func jobsAfter(snapshot *fsm.Snapshot, namespace string, submitted []*api.Job) []*api.Job {
 	jobs := slices.DeleteFunc(slices.Clone(submitted), func(j *api.Job) bool { return j.Namespace() != namespace })
 	for j := range snapshot.Jobs() {
-		if j.Namespace() != namespace || j.Stopped || j.Parent != "" {
+		if j.Namespace() != namespace {
+			continue
+		}
+		if j.Stopped || j.Parent != "" {
 			continue
 		}
 		if !slices.ContainsFunc(submitted, func(next *api.Job) bool { return next.Name == j.Name }) {

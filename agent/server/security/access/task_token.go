@@ -21,11 +21,12 @@ import (
 	"cube/internal/protocol/rpc"
 )
 
-// A task's token is derived from the cluster's keys and the allocation, so it needs no row. Each use looks up whether
-// the instance should still run, whether the token was replaced, and whether its submitter still has the role. Its ID
-// is "task:ALLOCATION.INDEX"; see model.AllocationRow.TokenIndex.
+// A task's token is derived from the cluster's keys and the allocation, so the state doesn't store it. Each use checks
+// that the instance should still run, that the token wasn't replaced, and that the job's submitter still has the role.
+// The token's ID is "task:ALLOCATION.INDEX"; see model.AllocationRow.TokenIndex.
 
-// taskSecret depends on the root key, so that a removed server can't derive tokens once that has been rotated.
+// taskSecret derives a token's secret. A removed server still knows the cluster key, so the secret also depends on the
+// root key. After that key is rotated, the server can't derive tokens anymore.
 func taskSecret(keys *keyring.Keys, allocation api.ID, index uint64) [32]byte {
 	return keys.ClusterKey.TaskToken(uint64(allocation), index, keys.Trust.RootKey)
 }
@@ -57,10 +58,10 @@ func (s *Service) taskToken(text string) (api.Token, error) {
 		return api.Token{}, api.AuthenticationRequired()
 	}
 	id := taskTokenID(snapshot, allocation, index)
-	if err := checkTaskToken(snapshot, id); err != nil {
+	j, err := checkTaskToken(snapshot, id)
+	if err != nil {
 		return api.Token{}, err
 	}
-	j, _ := tokenHolder(snapshot, id)
 	return api.Token{ID: id, Kind: api.TokenTask, Name: api.TaskTokenPrefix + cmp.Or(j.Parent, j.Name),
 		ActsAs: api.TaskTokenPrefix + string(j.RootNamespace())}, nil
 }
@@ -69,49 +70,61 @@ func taskTokenID(snapshot *fsm.Snapshot, allocation api.ID, index uint64) string
 	return fmt.Sprintf("%s%s.%d", api.TaskTokenPrefix, snapshot.Text().Format(allocation), index)
 }
 
-func rowOfToken(snapshot *fsm.Snapshot, tokenID string) (model.AllocationRow, bool) {
+// tokenHolder is the instance that a task's token belongs to.
+type tokenHolder struct {
+	row   model.AllocationRow
+	job   *api.Job // the version that the instance runs
+	block *api.TaskAPI
+}
+
+// findTokenHolder returns the holder of the token with the given ID. It returns false if the instance should no longer
+// run, or if its task no longer has the role.
+func findTokenHolder(snapshot *fsm.Snapshot, tokenID string) (tokenHolder, bool) {
 	allocation, _, _ := strings.Cut(strings.TrimPrefix(tokenID, api.TaskTokenPrefix), ".")
 	id, _ := snapshot.Text().Parse(allocation)
-	return snapshot.Row(id)
-}
-
-// checkTaskToken says why a genuine token no longer works.
-func checkTaskToken(snapshot *fsm.Snapshot, tokenID string) error {
-	if _, block := tokenHolder(snapshot, tokenID); block == nil {
-		return api.Errorf(api.CodeUnauthenticated,
-			"this token has ended with its instance or its api block: each instance finds its own in CUBE_TOKEN_FILE")
-	}
-	if row, _ := rowOfToken(snapshot, tokenID); tokenID != taskTokenID(snapshot, row.ID, row.TokenIndex) {
-		return api.Errorf(api.CodeTokenReplaced,
-			"this task's token was replaced when somebody lost their access: read CUBE_TOKEN_FILE again")
-	}
-	return nil
-}
-
-// tokenHolder returns the job version and the api block behind the ID of a task's token. The block is nil unless the
-// instance should be running. Taking the role out of the task file counts at once, because the token could delay
-// the update.
-func tokenHolder(snapshot *fsm.Snapshot, tokenID string) (*api.Job, *api.TaskAPI) {
-	row, ok := rowOfToken(snapshot, tokenID)
+	row, ok := snapshot.Row(id)
 	if !ok || !row.Wanted() {
-		return nil, nil
+		return tokenHolder{}, false
 	}
 	j := snapshot.JobVersion(row.Job, row.Version) // A version is kept while it has live allocations.
-	block, current := j.Task(row.Task).API, snapshot.Job(row.Job).Task(row.Task)
-	if block == nil || current == nil || current.API == nil || current.API.Role != block.Role {
-		return nil, nil
+	block := j.Task(row.Task).API
+	if block == nil {
+		return tokenHolder{}, false
 	}
-	return j, block
+	// Check the current version too. Otherwise, a task could keep a removed role by blocking its own update.
+	current := snapshot.Job(row.Job).Task(row.Task)
+	if current == nil || current.API == nil || current.API.Role != block.Role {
+		return tokenHolder{}, false
+	}
+	return tokenHolder{row: row, job: j, block: block}, true
 }
 
-// taskGrants doesn't ask whether the token was replaced. Its requests then lose their connection instead of their role,
-// so that the task's client repeats them.
+// checkTaskToken returns the job version that a token's instance runs, or an error that says why the token no longer
+// works. It doesn't check the token's secret.
+func checkTaskToken(snapshot *fsm.Snapshot, tokenID string) (*api.Job, error) {
+	holder, ok := findTokenHolder(snapshot, tokenID)
+	if !ok {
+		return nil, api.Errorf(api.CodeUnauthenticated,
+			"this token has ended with its instance or its api block: each instance finds its own in CUBE_TOKEN_FILE")
+	}
+	if tokenID != taskTokenID(snapshot, holder.row.ID, holder.row.TokenIndex) {
+		return nil, api.Errorf(api.CodeTokenReplaced,
+			"this task's token was replaced when somebody lost their access: read CUBE_TOKEN_FILE again")
+	}
+	return holder.job, nil
+}
+
+// taskGrants returns the grant of a task's token, as long as the job's submitters have that role themselves.
+//
+// It doesn't check whether the token was replaced. A running request with a replaced token must lose its connection
+// rather than its role, so that the task's client retries it.
 func (s *Service) taskGrants(c api.Caller) []api.Grant {
 	snapshot := s.replica.Snapshot()
-	j, block := tokenHolder(snapshot, c.TokenID)
-	if block == nil {
+	holder, ok := findTokenHolder(snapshot, c.TokenID)
+	if !ok {
 		return nil
 	}
+	j, block := holder.job, holder.block
 	g := block.Grant(j)
 	g.Subject, g.Who = c.Subject, c.Name
 	g.By, g.At = j.SubmittedBy, j.SubmittedAt
@@ -135,7 +148,8 @@ func submittersOf(j *api.Job, block *api.TaskAPI) []api.Submitter {
 	return []api.Submitter{block.GrantedBy}
 }
 
-// rightsOf returns what a submitter may do now. One who has lost all access never gets it back, whoever gets the name.
+// rightsOf returns what a submitter may do now. It ignores a subject's grants if that subject's access began after the
+// submission. So if a submitter loses all access, a later user with the same name doesn't revive their tasks' tokens.
 func rightsOf(snapshot *fsm.Snapshot, by api.Submitter, now time.Time) *api.Permissions {
 	p := &api.Permissions{Owner: len(by.Subjects) == 0}
 	for _, subject := range by.Subjects {
@@ -171,7 +185,10 @@ func TokenProblem(snapshot *fsm.Snapshot, j *api.Job, now time.Time) *api.Proble
 			}
 		}
 		for row := range snapshot.JobRows(j.Name) {
-			if row.Task == t.Name && row.Wanted() && time.Unix(0, row.CreatedAt).Before(snapshot.Trust().RootCreated) {
+			if row.Task != t.Name || !row.Wanted() {
+				continue
+			}
+			if time.Unix(0, row.CreatedAt).Before(snapshot.Trust().RootCreated) {
 				return new(wording.RotatedTokenProblem(j, t))
 			}
 		}
@@ -184,7 +201,10 @@ func CheckJobTokens(p *api.Permissions, snapshot *fsm.Snapshot, name string) err
 	versions := snapshot.Versions(name)
 	stable := slices.IndexFunc(versions, func(v *api.Job) bool { return v.Stable })
 	for i, v := range versions {
-		if err := checkTokens(p, v, v.Tasks...); err != nil && (i == 0 || i == stable) {
+		if i != 0 && i != stable {
+			continue
+		}
+		if err := checkTokens(p, v, v.Tasks...); err != nil {
 			return err
 		}
 	}
@@ -197,7 +217,7 @@ func checkTokens(p *api.Permissions, j *api.Job, tasks ...*api.Task) error {
 		if t.API == nil {
 			continue
 		}
-		if p.Task { // It could otherwise outlast its own instance.
+		if p.Task { // Otherwise, the token could start a job with a new token, and so outlast its own instance.
 			return api.Errorf(api.CodeForbidden, "job %q has an api block, so a task's token cannot run or change it: use a login, or a token from 'cube token create'", j.Name)
 		}
 		for _, c := range api.Capabilities() {
@@ -237,7 +257,10 @@ func (s *Service) SetGrantors(ctx context.Context, snapshot *fsm.Snapshot, jobs 
 func (s *Service) unchangedAPI(snapshot *fsm.Snapshot, j *api.Job, t *api.Task) *api.TaskAPI {
 	current := snapshot.Job(j.Name)
 	pinned, err := snapshot.PinSecrets(j) // If this fails, so does the submission.
-	if err != nil || current == nil || current.Stopped || current.Task(t.Name) == nil {
+	if err != nil {
+		return nil
+	}
+	if current == nil || current.Stopped || current.Task(t.Name) == nil {
 		return nil
 	}
 	old, next := current.Task(t.Name), *pinned.Task(t.Name)
@@ -247,7 +270,10 @@ func (s *Service) unchangedAPI(snapshot *fsm.Snapshot, j *api.Job, t *api.Task) 
 	submitter := rightsOf(snapshot, old.API.GrantedBy, s.replica.Time())
 	next.API = old.API
 	next.Count, next.Parallel = old.Count, old.Parallel
-	if !api.SameTask(old, &next) || !maps.Equal(current.Meta, j.Meta) || checkTokens(submitter, current, old) != nil {
+	if !api.SameTask(old, &next) || !maps.Equal(current.Meta, j.Meta) {
+		return nil
+	}
+	if checkTokens(submitter, current, old) != nil { // The earlier submitter has lost the role.
 		return nil
 	}
 	return old.API
