@@ -226,7 +226,7 @@ func (c *CopyCheck) setServerAside() error {
 func (c *CopyCheck) awaitDecision(ctx context.Context) error {
 	c.notifySystemd("Waiting for a decision: this machine is a copy. See the agent's log")
 	c.logger.Error(wording.CopiedMachine(c.original().Address.String(), c.takeOverFlags()))
-	if err := c.silence(ctx); err != nil {
+	if err := c.stopWorkloads(ctx); err != nil {
 		c.logger.Warn("failed to stop what the copy has left running", "error", err)
 	}
 	for due := time.Now(); !slices.ContainsFunc(c.roles, checkedRole.TakeOverRequested); {
@@ -263,8 +263,8 @@ func (c *CopyCheck) takeOverFlags() string {
 	return " -data-dir " + c.cfg.DataDir
 }
 
-// silence stops whatever outlives an agent. Volumes stay.
-func (c *CopyCheck) silence(ctx context.Context) error {
+// stopWorkloads stops whatever outlives an agent. Volumes stay.
+func (c *CopyCheck) stopWorkloads(ctx context.Context) error {
 	dir := c.dir(api.RoleClient)
 	if !c.cfg.Client.Enabled || !exists(dir) {
 		return nil

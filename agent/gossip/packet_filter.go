@@ -132,7 +132,7 @@ func (g *filteredTransport) pathsTo(a memberlist.Address) []string {
 	if a.Name == "" { // a join
 		return []string{a.Addr}
 	}
-	return g.paths.to(api.Member{GossipAddr: a.Addr, ExternalAddress: g.table.externalAddress(a.Name)})
+	return g.paths.addressesOf(api.Member{GossipAddr: a.Addr, ExternalAddress: g.table.externalAddress(a.Name)})
 }
 
 // PacketCh returns the filtered packets.

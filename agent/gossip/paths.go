@@ -31,8 +31,8 @@ func newPaths(self *address.Book) *paths {
 	return &paths{self: self, joinedAt: map[netip.Addr]netip.Addr{}, heard: map[string]time.Time{}}
 }
 
-// to returns the gossip addresses that are worth trying for a member, best first.
-func (p *paths) to(m api.Member) []string {
+// addressesOf returns the gossip addresses that are worth trying for a member, best first.
+func (p *paths) addressesOf(m api.Member) []string {
 	own, self := m.GossipAddr, p.self.Record()
 	host := address.Of(p.externalOf(m))
 	sameMachine := !self.External.IsValid() && address.Of(own) == self.Own

@@ -170,7 +170,7 @@ func (p *Pool) Members() []api.Member { return p.table.members(p.cluster()) }
 // more likely to work from this machine.
 func (p *Pool) Servers() (addrs []string) {
 	for _, m := range p.table.servers(p.cluster()) {
-		if best := p.paths.to(m)[0]; best != m.GossipAddr && m.ID != p.id {
+		if best := p.paths.addressesOf(m)[0]; best != m.GossipAddr && m.ID != p.id {
 			m.RPCAddr = address.WithHost(m.RPCAddr, address.Of(best).String())
 		}
 		addrs = append(addrs, m.RPCAddr)

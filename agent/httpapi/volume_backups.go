@@ -120,7 +120,7 @@ func (call backupCall[In]) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	out := &backupStream{w: w, progress: make(chan api.VolumeBackupProgress, 16)}
 	var last rest.BackupUpdate
-	out.during(func() { last, err = call(r.Context(), httpio.Param(r, "name"), in, out.report, m) })
+	out.reportWhile(func() { last, err = call(r.Context(), httpio.Param(r, "name"), in, out.report, m) })
 	last.Done = true
 	err = orShutdown(r, err)
 	nothingToReport := !out.started && len(last.Backups) == 0
@@ -149,8 +149,8 @@ func (s *backupStream) report(p api.VolumeBackupProgress) {
 	}
 }
 
-// during sends progress and keeps the connection alive while f runs.
-func (s *backupStream) during(f func()) {
+// reportWhile sends progress and keeps the connection alive while f runs.
+func (s *backupStream) reportWhile(f func()) {
 	var sender sync.WaitGroup
 	defer sender.Wait()
 	done := make(chan struct{})

@@ -38,7 +38,7 @@ func TestBackupThatFailsAfterProgress(t *testing.T) {
 func TestLongBackupCallIsKeptAlive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := httptest.NewRecorder()
-		(&backupStream{w: w}).during(func() { time.Sleep(backupKeepAlive * 5 / 2) })
+		(&backupStream{w: w}).reportWhile(func() { time.Sleep(backupKeepAlive * 5 / 2) })
 		if got := w.Body.String(); got != "{}\n{}\n" || !w.Flushed {
 			t.Errorf("got %q", got)
 		}

@@ -88,15 +88,15 @@ func (r imageReader) read(ctx context.Context, built []api.BuiltImage) (*api.Ima
 		if i := slices.IndexFunc(built, func(b api.BuiltImage) bool { return b.Digest == digest }); i >= 0 {
 			return &api.ImageFacts{Volumes: cleanPaths(built[i].Volumes)}, nil
 		}
-		return r.assumed(), nil
+		return r.assumedFacts(), nil
 	case r.job.NoHost && !api.IsPinned(r.image): // What a node has under the name may be another's.
-		return r.assumed(), nil
+		return r.assumedFacts(), nil
 	case r.purpose == ForSimulate:
-		return r.assumed(), nil
+		return r.assumedFacts(), nil
 	}
 	if err := r.service.lookups.Wait(ctx, r.job.RootNamespace(), share.Soft(maxLookups)); err != nil {
 		if !r.changed() {
-			return r.assumed(), nil
+			return r.assumedFacts(), nil
 		}
 		return nil, api.Errorf(api.CodeUnavailable, "too many images are being looked up: try again")
 	}
@@ -106,8 +106,8 @@ func (r imageReader) read(ctx context.Context, built []api.BuiltImage) (*api.Ima
 
 func (r imageReader) changed() bool { return r.image != r.before.Image }
 
-// assumed stands in for the facts of an image that nobody can read. No job loses a volume for that reason.
-func (r imageReader) assumed() *api.ImageFacts {
+// assumedFacts stands in for the facts of an image that nobody can read. No job loses a volume for that reason.
+func (r imageReader) assumedFacts() *api.ImageFacts {
 	current := cmp.Or(r.snapshot.Job(r.job.Name), &api.Job{})
 	facts := &api.ImageFacts{Database: slices.Contains(current.Databases, r.task.Name)}
 	if !r.changed() || r.job.AutoVolumes {
@@ -126,20 +126,20 @@ func (r imageReader) askNodes(ctx context.Context, pinned bool) (*api.ImageFacts
 		if needed && stopsFirst && !r.service.dispatcher.Reaches(running) {
 			return nil, api.Errorf(api.CodeConflict, "task %q would stop for an image that no node can read now, so nothing was changed: see 'cube node status %s'", r.task.Name, running.Name)
 		}
-		return r.assumed(), nil
+		return r.assumedFacts(), nil
 	}
 	facts, err := r.askInTurn(ctx, nodes, pinned, needed)
 	switch {
 	case err == nil:
 		return facts, nil
 	case !needed, api.CodeOf(err) == api.CodeNotSupported:
-		return r.assumed(), nil
+		return r.assumedFacts(), nil
 	case errors.Is(err, errPulling):
 		return nil, &PendingPull{reader: r, node: nodes[0]}
 	case stopsFirst:
 		return nil, api.Errorf(api.CodeConflict, "task %q would stop for an image that node %s can't get, so nothing was changed: %v", r.task.Name, nodes[0].Name, err)
 	}
-	return r.assumed(), nil
+	return r.assumedFacts(), nil
 }
 
 // stopsFirst reports whether an update stops the task's instance before it starts the new one.

@@ -63,8 +63,8 @@ func (s *Service) WriteFiles(ctx context.Context) error {
 			return nil
 		}
 		if errors.Is(err, errAuditBehind) {
-			impatient := s.replica.Leadership() != nil && time.Since(progressAt) > auditFetchPatience
-			err = s.fetchAuditLines(ctx, written, tail, impatient)
+			waitedTooLong := s.replica.Leadership() != nil && time.Since(progressAt) > auditFetchPatience
+			err = s.fetchAuditLines(ctx, written, tail, waitedTooLong)
 			if err == nil {
 				continue
 			}
@@ -100,7 +100,7 @@ const (
 
 // fetchAuditLines copies entries from another server's files. This is necessary after this server has caught up from a
 // snapshot. If no server has the next entry, fetchAuditLines skips to the oldest entry that still exists.
-func (s *Service) fetchAuditLines(ctx context.Context, written uint64, tail fsm.AuditTail, impatient bool) error {
+func (s *Service) fetchAuditLines(ctx context.Context, written uint64, tail fsm.AuditTail, waitedTooLong bool) error {
 	after := max(written, s.files.layout.Oldest(tail.Head.Seq)-1)
 	oldest, allAnswered := tail, s.replica.InConfiguration(s.replica.ID())
 	for _, peer := range s.replica.Servers() {
@@ -124,7 +124,7 @@ func (s *Service) fetchAuditLines(ctx context.Context, written uint64, tail fsm.
 		}
 	}
 	if oldest.Start() > after {
-		maySkip := allAnswered || impatient
+		maySkip := allAnswered || waitedTooLong
 		if ctx.Err() != nil || !maySkip {
 			return errAuditBehind
 		}

@@ -51,17 +51,17 @@ func New(r *replica.Replica, p *peers.Service, skew func() time.Duration, logger
 	}
 	s := &Service{replica: r, peers: p, skew: skew, logger: logger}
 	now := time.Now()
-	r.SetTime(s.machine(now), now)
+	r.SetTime(s.wallClock(now), now)
 	return s
 }
 
-// machine returns the wall clock's part of a result of time.Now.
-func (s *Service) machine(now time.Time) time.Time { return now.Round(0).Add(s.skew()) }
+// wallClock returns the wall clock's part of a result of time.Now.
+func (s *Service) wallClock(now time.Time) time.Time { return now.Round(0).Add(s.skew()) }
 
 // Clocks implements rpc.Peer.
 func (s *Service) Clocks(context.Context, *struct{}) (*rpc.Clocks, error) {
 	_, leading, _ := s.replica.LeaderInfo()
-	return &rpc.Clocks{Machine: s.machine(time.Now()), Cluster: s.replica.Time(), Leading: leading}, nil
+	return &rpc.Clocks{Machine: s.wallClock(time.Now()), Cluster: s.replica.Time(), Leading: leading}, nil
 }
 
 // read returns what another server's clocks showed at the given moment, or nil if it doesn't answer in time.
@@ -84,7 +84,7 @@ func (s *Service) read(ctx context.Context, server string, at time.Time) *rpc.Cl
 // calls end at their timeout, or when the sessions are closed.
 func (s *Service) readVoters(ctx context.Context) *readings {
 	r := &readings{at: time.Now()}
-	r.own = s.machine(r.at)
+	r.own = s.wallClock(r.at)
 	r.add(r.own)
 	servers, others := s.replica.Servers(), 0
 	answers := make(chan *rpc.Clocks, len(servers))
@@ -132,7 +132,7 @@ func (s *Service) copyTime(ctx context.Context, leader string, jumped func()) (o
 	if c == nil || !c.Leading {
 		return false
 	}
-	if own := s.machine(at); near(own, c.Cluster) {
+	if own := s.wallClock(at); near(own, c.Cluster) {
 		c.Cluster = own
 	}
 	s.replica.SetTime(c.Cluster, at)

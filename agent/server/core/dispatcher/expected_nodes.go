@@ -32,8 +32,8 @@ func newExpectedNodes(snapshot *fsm.Snapshot) expectedNodes {
 	return e
 }
 
-// expects reports whether a new leader still waits for a node that is probably connected, or about to be.
-func (s *Service) expects(l *replica.Leadership, id string) bool {
+// expectsNode reports whether a new leader still waits for a node that is probably connected, or about to be.
+func (s *Service) expectsNode(l *replica.Leadership, id string) bool {
 	e, n := s.expected.Get(l), s.replica.Snapshot().Node(id)
 	if time.Since(e.since) >= reconnectWait || !e.ids[id] {
 		return false
@@ -70,7 +70,7 @@ func (s *Service) awaitNode(ctx context.Context, l *replica.Leadership, id strin
 	for time.Now().Before(deadline) {
 		reported := s.Directory(l).Changed.Wait()
 		changed := s.replica.Watch(fsm.WatchKey{Table: fsm.TableNodes, Key: id})
-		if !s.expects(l, id) {
+		if !s.expectsNode(l, id) {
 			return
 		}
 		select {

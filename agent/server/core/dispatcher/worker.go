@@ -72,7 +72,7 @@ func (s *Service) RouteToNode(nameOrID string) (http.RoundTripper, error) {
 // routeTo returns a transport to a node. If the node is connected to another server, requests are relayed through that
 // server. After an election, they wait for the node.
 func (s *Service) routeTo(nodeID string) (http.RoundTripper, error) {
-	if l := s.replica.Leadership(); l != nil && s.expects(l, nodeID) {
+	if l := s.replica.Leadership(); l != nil && s.expectsNode(l, nodeID) {
 		if _, here := s.NodeTransport(nodeID); !here {
 			return expectedRoute{s, nodeID}, nil
 		}

@@ -34,7 +34,7 @@ func (r *Replica) Apply(body fsm.Body, o Origin) (fsm.Result, error) {
 		c := r.command(body, o)
 		proposal, refusal := r.judge(c, o.Permissions, clearance, alone)
 		if suspected := api.LossesOf(refusal); len(suspected) > 0 {
-			refusal = r.disprove(suspected, o.Consent)
+			refusal = r.checkLosses(suspected, o.Consent)
 			if refusal == nil {
 				clearance.Disproved = append(clearance.Disproved, suspected...)
 				continue
@@ -86,8 +86,8 @@ func (r *Replica) checkLockOut(p *api.Permissions) error {
 	return nil
 }
 
-// disprove returns nil if none of the losses is real.
-func (r *Replica) disprove(suspected []api.Loss, c api.Consent) error {
+// checkLosses returns nil if none of the losses is real.
+func (r *Replica) checkLosses(suspected []api.Loss, c api.Consent) error {
 	l, err := r.CurrentLeadership()
 	if err != nil {
 		return err

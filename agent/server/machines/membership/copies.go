@@ -130,7 +130,7 @@ func (s *Service) withCheckIn(p identity.Peer, h session.Hello, next session.Cal
 		if tooLarge || json.Unmarshal(body, &in) != nil {
 			return nil, api.Errorf(api.CodeInvalid, "invalid check-in")
 		}
-		if answer := s.cfg.Generations.Judge(key, in.Claim); !isServer && s.contests(p, h, answer, in.Claim) {
+		if answer := s.cfg.Generations.Judge(key, in.Claim); !isServer && s.contestsNode(p, h, answer, in.Claim) {
 			answer.Status = generation.Undecided
 			return json.Marshal(answer)
 		}
@@ -142,10 +142,11 @@ func (s *Service) withCheckIn(p identity.Peer, h session.Hello, next session.Cal
 	}
 }
 
-// contests reports whether an agent claims a new address for a node that another agent has registered, and that is not
-// down. A stolen key must not silence the machine that it was taken from. If that machine is gone, the leader lets the
-// new agent register, and its next claim counts.
-func (s *Service) contests(p identity.Peer, h session.Hello, answer generation.Answer, claim generation.Record) bool {
+// contestsNode reports whether an agent claims a new address for a node that another agent has registered, and that is
+// not down. A stolen key must not silence the machine that it was taken from. If that machine is gone, the leader lets
+// the new agent register, and its next claim counts.
+func (s *Service) contestsNode(p identity.Peer, h session.Hello, answer generation.Answer,
+	claim generation.Record) bool {
 	moves := answer.Known.Address.IsValid() && answer.Known.Address != claim.Address
 	if !moves || answer.Status == generation.Copy {
 		return false

@@ -18,7 +18,7 @@ func (a *attempt) signIn(ctx context.Context) (err error) {
 	if stored.RetryAfter.After(a.now()) {
 		return &postponed{stored.Problem, stored.RetryAfter}
 	}
-	if !readable(a.clusterKey, accountLabel, stored.SealedKey) {
+	if !canDecrypt(a.clusterKey, accountLabel, stored.SealedKey) {
 		// Save the key before using it, because some CAs accept an external account binding only once.
 		stored.URL = ""
 		stored.SealedKey, err = newSealedKey(a.clusterKey, accountLabel)

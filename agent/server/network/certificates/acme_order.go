@@ -81,7 +81,7 @@ func (a *attempt) placeOrder(ctx context.Context) error {
 // the CA's rate limits.
 func (a *attempt) newOrder(ctx context.Context) (acme.Order, error) {
 	request := acme.Order{Identifiers: []acme.Identifier{{Type: "dns", Value: a.row.Host}}}
-	if valid(&a.row, a.now()) && !a.row.Renewal.CheckAt.IsZero() {
+	if hasValidCertificate(&a.row, a.now()) && !a.row.Renewal.CheckAt.IsZero() {
 		if leaf, _, err := parseChain(a.row.Current.Chain); err == nil {
 			request.Replaces, _ = acme.ARIUniqueIdentifier(leaf) // this field is optional
 		}

@@ -27,11 +27,11 @@ func NewCustom(name string, r api.CertificateRequest, read SecretReader, cluster
 			return nil, errors.New("specify either a chain and a key, or the two secrets that contain them")
 		}
 		var err error
-		chain, err = read.in(api.NamespaceOf(name), r.ChainSecret)
+		chain, err = read.inNamespace(api.NamespaceOf(name), r.ChainSecret)
 		if err != nil {
 			return nil, err
 		}
-		key, err = read.in(api.NamespaceOf(name), r.KeySecret)
+		key, err = read.inNamespace(api.NamespaceOf(name), r.KeySecret)
 		if err != nil {
 			return nil, err
 		}
@@ -46,7 +46,7 @@ func NewCustom(name string, r api.CertificateRequest, read SecretReader, cluster
 	return &fsm.CustomCertificate{Name: name, KeyPair: *pair, CertificateSecrets: r.CertificateSecrets}, nil
 }
 
-func (read SecretReader) in(namespace, name string) ([]byte, error) {
+func (read SecretReader) inNamespace(namespace, name string) ([]byte, error) {
 	bare := strings.TrimPrefix(name, namespace+":")
 	if strings.Contains(bare, ":") {
 		return nil, fmt.Errorf("secret %.130q is not in the certificate's namespace, %s", name, namespace)
@@ -61,7 +61,7 @@ func Unusable(snapshot *fsm.Snapshot, clusterKey *seal.Key, name, host string, n
 	switch {
 	case c == nil:
 		return reason.CertificateUnknown.New(name)
-	case !readable(clusterKey, customLabel+name, c.SealedKey):
+	case !canDecrypt(clusterKey, customLabel+name, c.SealedKey):
 		return reason.CertificateLost.New(name)
 	case host != "" && !c.Covers(host):
 		return reason.HostNotCovered.New(name, host, brief.List(c.Hosts, 5))

@@ -38,7 +38,7 @@ func (a *attempt) checkHost(ctx context.Context) error {
 	if a.dns != nil || a.loop.Authority.SkipHostCheck {
 		return nil
 	}
-	if valid(&a.row, a.now()) {
+	if hasValidCertificate(&a.row, a.now()) {
 		return nil
 	}
 	addresses, err := dnszone.Resolve(ctx, a.loop.Authority.Resolvers, a.row.Host)

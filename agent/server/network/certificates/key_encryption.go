@@ -50,8 +50,8 @@ func openKey(clusterKey *seal.Key, label string, sealed []byte) (*ecdsa.PrivateK
 	return nil, seal.ErrDamaged
 }
 
-// readable reports whether a key can be decrypted. Decryption fails after a restore without the recovery key.
-func readable(clusterKey *seal.Key, label string, sealed []byte) bool {
+// canDecrypt reports whether a key can be decrypted. Decryption fails after a restore without the recovery key.
+func canDecrypt(clusterKey *seal.Key, label string, sealed []byte) bool {
 	_, err := clusterKey.Open(label, sealed)
 	return err == nil
 }

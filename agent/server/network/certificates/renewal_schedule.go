@@ -22,11 +22,11 @@ func (a *Authority) load(snapshot *fsm.Snapshot, clusterKey *seal.Key, host stri
 		row.Renewal = fsm.Renewal{}
 		row.Progress = fsm.Progress{}
 	}
-	if row.Current != nil && !readable(clusterKey, hostLabel+host, row.Current.SealedKey) {
+	if row.Current != nil && !canDecrypt(clusterKey, hostLabel+host, row.Current.SealedKey) {
 		row.Current = nil
 		row.Renewal = fsm.Renewal{}
 	}
-	if o := row.Progress.Order; o != nil && !readable(clusterKey, hostLabel+host, o.SealedKey) {
+	if o := row.Progress.Order; o != nil && !canDecrypt(clusterKey, hostLabel+host, o.SealedKey) {
 		row.Progress = fsm.Progress{}
 	}
 	if row.Handled != row.Requested {
@@ -38,13 +38,13 @@ func (a *Authority) load(snapshot *fsm.Snapshot, clusterKey *seal.Key, host stri
 	return row
 }
 
-func valid(row *fsm.ACMEHost, now time.Time) bool {
+func hasValidCertificate(row *fsm.ACMEHost, now time.Time) bool {
 	return row.Current != nil && now.Before(row.Current.NotAfter)
 }
 
 // scheduledRenewal reports whether the next order is the regular replacement of a certificate that is still valid.
 func scheduledRenewal(row *fsm.ACMEHost, now time.Time) bool {
-	return valid(row, now) && !row.Renewal.At.IsZero()
+	return hasValidCertificate(row, now) && !row.Renewal.At.IsZero()
 }
 
 // nextAttempt returns when the next request to the CA is due for the host.

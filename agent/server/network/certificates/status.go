@@ -29,7 +29,7 @@ func customStatus(snapshot *fsm.Snapshot, clusterKey *seal.Key, h fsm.TLSHost, n
 		status.Issuer, status.NotAfter = c.Issuer, c.NotAfter
 		why = cmp.Or(why, c.Problem, expiryWarning(c, now))
 	}
-	return explained(status, why)
+	return withReason(status, why)
 }
 
 func (a *Authority) automaticStatus(snapshot *fsm.Snapshot, h fsm.TLSHost, row fsm.ACMEHost, hasEdge bool,
@@ -39,7 +39,7 @@ func (a *Authority) automaticStatus(snapshot *fsm.Snapshot, h fsm.TLSHost, row f
 		status.Issuer, status.NotAfter = c.Issuer, c.NotAfter
 	}
 	if why := a.Ineligible(snapshot, h); why != "" {
-		return explained(status, why)
+		return withReason(status, why)
 	}
 	status.RenewAt = row.Renewal.At
 	if now.Before(row.Renewal.At) {
@@ -47,7 +47,7 @@ func (a *Authority) automaticStatus(snapshot *fsm.Snapshot, h fsm.TLSHost, row f
 	}
 	status.Since = row.Progress.Since
 	if !hasEdge {
-		return explained(status, reason.WaitingForEdge.New())
+		return withReason(status, reason.WaitingForEdge.New())
 	}
 	why, next := row.Progress.Problem, nextAttempt(&row)
 	if account := snapshot.ACMEAccount(a.directory()); account.RetryAfter.After(now) {
@@ -56,7 +56,7 @@ func (a *Authority) automaticStatus(snapshot *fsm.Snapshot, h fsm.TLSHost, row f
 	if next.After(now) {
 		status.NextAttempt = next
 	}
-	status = explained(status, cmp.Or(why, reason.Ordering.New()))
+	status = withReason(status, cmp.Or(why, reason.Ordering.New()))
 	if why == "" {
 		return status
 	}
@@ -66,7 +66,7 @@ func (a *Authority) automaticStatus(snapshot *fsm.Snapshot, h fsm.TLSHost, row f
 	return status
 }
 
-func explained(status *api.CertificateStatus, why api.Reason) *api.CertificateStatus {
+func withReason(status *api.CertificateStatus, why api.Reason) *api.CertificateStatus {
 	if parts := reason.Parts(why); len(parts) > 0 {
 		status.Code, status.Message = parts[0].Code, wording.Reason(why)
 	}

@@ -37,7 +37,7 @@ func makePlan(all edges, published map[netip.Addr]time.Duration) (p plan) {
 	}
 	for _, a := range sorted(published) {
 		e := all[a]
-		out := e == nil || e.out()
+		out := e == nil || e.shouldLeaveDNS()
 		if out && slices.ContainsFunc(working, func(other netip.Addr) bool { return canReplace(other, a) }) {
 			p.remove = append(p.remove, a)
 			continue

@@ -81,9 +81,9 @@ func (e *edge) down() bool    { return e.node.Status == api.NodeDown }
 func (e *edge) working() bool { return e.successes > 0 && e.node.Drain == nil }
 func (e *edge) failing() bool { return e.failures >= failuresToRemove }
 
-// out reports whether the address should leave DNS. It is not enough that the node is down, because an edge keeps
-// serving without its agent.
-func (e *edge) out() bool {
+// shouldLeaveDNS reports whether the address should leave DNS. It is not enough that the node is down, because an
+// edge keeps serving without its agent.
+func (e *edge) shouldLeaveDNS() bool {
 	if e.node.Drain != nil || e.confirmed >= failuresToRemove {
 		return true
 	}

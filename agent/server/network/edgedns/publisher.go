@@ -274,7 +274,8 @@ func (p *publisher) findProblems() (problems []api.Problem) {
 	all := p.prober.edges()
 	for _, a := range makePlan(all, p.published).kept {
 		if e := all[a]; e != nil {
-			problems = append(problems, wording.KeptRecordProblem(p.name, e.node.ID, e.node.Name, a, !e.out()))
+			problems = append(problems,
+				wording.KeptRecordProblem(p.name, e.node.ID, e.node.Name, a, !e.shouldLeaveDNS()))
 		} else if m := knownAddresses(p.Machine.Snapshot())[a]; m != nil {
 			problems = append(problems, wording.KeptRecordProblem(p.name, m.ID, m.Name, a, false))
 		}

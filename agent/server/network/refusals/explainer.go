@@ -103,7 +103,7 @@ func (x *Explainer) explain(e entry, incoming bool) *api.RefusalView {
 		return nil
 	}
 	r := &wording.Refusal{RefusedTarget: e.target, Caller: e.caller, Count: e.count}
-	r.Job, r.Task, r.Declared = x.intended(e)
+	r.Job, r.Task, r.Declared = x.intendedTarget(e)
 	ownHost := x.namesakeHost(e.caller.Job, r.Job, r.Task)
 	v := &api.RefusalView{Kind: r.Kind, Task: e.caller.Task, Incoming: incoming, Count: e.count, At: e.at}
 	if r.Task == nil {
@@ -156,8 +156,8 @@ func (x *Explainer) worksNow(e entry) bool {
 	return false
 }
 
-// intended returns what the caller probably wanted to reach, as far as that is known.
-func (x *Explainer) intended(e entry) (job *api.Job, task *api.Task, port *api.Port) {
+// intendedTarget returns what the caller probably wanted to reach, as far as that is known.
+func (x *Explainer) intendedTarget(e entry) (job *api.Job, task *api.Task, port *api.Port) {
 	t := e.target
 	switch t.Kind {
 	case api.RefusedPort:

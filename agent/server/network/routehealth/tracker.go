@@ -153,7 +153,7 @@ func (t *tracker) sightings(s *fsm.Snapshot, now time.Time) map[rpc.RouteKey][]s
 func failuresOf(s *fsm.Snapshot, j *api.Job, seen map[rpc.RouteKey][]sighting, edges int) (found []api.RouteFailure) {
 	add := func(task, name string, key rpc.RouteKey) {
 		all := slices.DeleteFunc(slices.Clone(seen[key]), func(x sighting) bool {
-			return outdated(s, j, x) || instanceIsBack(s, j.Name, task, name, x)
+			return deployedSince(s, j, x) || hasInstanceAgain(s, j.Name, task, name, x)
 		})
 		if len(all) > 0 && s.ShouldServe(j.Name, name) {
 			found = append(found, combine(name, all, edges))
@@ -171,8 +171,9 @@ func failuresOf(s *fsm.Snapshot, j *api.Job, seen map[rpc.RouteKey][]sighting, e
 	return found
 }
 
-// outdated reports whether a new version has been deployed since the last failure. An edge without visitors can't tell.
-func outdated(s *fsm.Snapshot, j *api.Job, x sighting) bool {
+// deployedSince reports whether a new version has been deployed since the last failure. An edge without visitors
+// can't notice that the route works again.
+func deployedSince(s *fsm.Snapshot, j *api.Job, x sighting) bool {
 	d := s.Deployment(j.Name)
 	if d == nil || d.Status != api.DeploymentSuccessful {
 		return false
@@ -180,9 +181,9 @@ func outdated(s *fsm.Snapshot, j *api.Job, x sighting) bool {
 	return d.ModifiedAt.After(x.failedAt) && x.Age >= reportLifetime
 }
 
-// instanceIsBack reports whether a route lacked an instance, and its task has got one since the last failure. A failure
-// that is already announced takes longer to end, because the instance may keep crashing.
-func instanceIsBack(s *fsm.Snapshot, job, task, route string, x sighting) bool {
+// hasInstanceAgain reports whether a route lacked an instance, and its task has got one since the last failure. A
+// failure that is already announced takes longer to end, because the instance may keep crashing.
+func hasInstanceAgain(s *fsm.Snapshot, job, task, route string, x sighting) bool {
 	announced := slices.ContainsFunc(s.RouteFailures(job), func(f api.RouteFailure) bool { return f.Route == route })
 	if x.Cause != api.OutcomeNoInstance {
 		return false

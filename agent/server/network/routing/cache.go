@@ -188,7 +188,7 @@ func (c *Cache) unload(j *job) {
 	j.lost = nil
 	j.invalidate()
 	for v := range j.views {
-		v.follower.lose() // Any endpoint may be gone.
+		v.follower.noteLostEndpoint() // Any endpoint may be gone.
 	}
 }
 

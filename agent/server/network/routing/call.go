@@ -38,12 +38,12 @@ func (f *follower) wake() {
 	}
 }
 
-// lose records that one of the node's healthy endpoints is gone.
-func (f *follower) lose() {
+// noteLostEndpoint records that one of the node's healthy endpoints is gone.
+func (f *follower) noteLostEndpoint() {
 	f.losing = true
 	if f.call != nil {
 		select {
-		case f.call.hurried <- struct{}{}:
+		case f.call.turnMoved <- struct{}{}:
 		default:
 		}
 	}
@@ -51,12 +51,12 @@ func (f *follower) lose() {
 
 // Call is a node's request for changes. It must only be used by one goroutine.
 type Call struct {
-	cache    *Cache
-	follower *follower
-	changed  chan struct{}
-	hurried  chan struct{} // signaled when the call's turn has moved forward
-	urgent   bool          // the node is waiting for its first response about a name
-	gather   time.Duration
+	cache     *Cache
+	follower  *follower
+	changed   chan struct{}
+	turnMoved chan struct{} // signaled when the call's turn has moved forward
+	urgent    bool          // the node is waiting for its first response about a name
+	gather    time.Duration
 }
 
 // Begin starts a call, which the caller must Close. If the node already has a call in progress, the older call fails
@@ -71,7 +71,7 @@ func (c *Cache) Begin(node string) *Call {
 		c.joined.Notify()
 	}
 	f.wake()
-	f.call = &Call{cache: c, follower: f, changed: make(chan struct{}, 1), hurried: make(chan struct{}, 1)}
+	f.call = &Call{cache: c, follower: f, changed: make(chan struct{}, 1), turnMoved: make(chan struct{}, 1)}
 	return f.call
 }
 
@@ -107,7 +107,7 @@ func (c *Call) inTurn(ctx context.Context, turn func() time.Time, work func()) e
 	defer c.cache.mu.Unlock()
 	for at := turn(); time.Now().Before(at) && ctx.Err() == nil; at = api.Earliest(at, turn()) {
 		c.cache.mu.Unlock()
-		signal.Wait(ctx, c.hurried, at)
+		signal.Wait(ctx, c.turnMoved, at)
 		c.cache.mu.Lock()
 	}
 	if ctx.Err() != nil {
@@ -124,7 +124,7 @@ func (c *Call) inTurn(ctx context.Context, turn func() time.Time, work func()) e
 // twice, the first entry is used.
 func (c *Call) Subscribe(ctx context.Context, names []rpc.FollowedName) error {
 	f := c.follower
-	return c.inTurn(ctx, f.rested, func() {
+	return c.inTurn(ctx, f.throttledUntil, func() {
 		f.calls++
 		cost := costPerCall + time.Duration(len(names))*costPerName
 		for _, n := range names {
@@ -181,11 +181,11 @@ func (c *Call) turn() time.Time {
 	latest := func(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
 	switch {
 	case c.urgent || len(f.invalid) == 0:
-		return f.rested()
+		return f.throttledUntil()
 	case f.losing:
-		return latest(f.rested(), f.pacedAt.Add(f.pace/10))
+		return latest(f.throttledUntil(), f.pacedAt.Add(f.pace/10))
 	}
-	return latest(f.rested(), f.pacedAt.Add(f.pace), f.invalidAt.Add(c.gather))
+	return latest(f.throttledUntil(), f.pacedAt.Add(f.pace), f.invalidAt.Add(c.gather))
 }
 
 func (c *Cache) renderInvalid(f *follower) (changed []*model.Service) {

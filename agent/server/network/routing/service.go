@@ -173,7 +173,7 @@ func (s *service) changed(e *instance, delta int) {
 	}
 	for v := range s.outdated {
 		if v.subset.contains(e) {
-			v.follower.lose()
+			v.follower.noteLostEndpoint()
 			v.detach()
 		}
 	}

@@ -41,13 +41,13 @@ func (f *follower) charge(cost time.Duration) {
 	f.restUntil = f.restUntil.Add(restFactor * cost)
 }
 
-// rested returns the time at which the node is no longer throttled.
-func (f *follower) rested() time.Time { return f.restUntil.Add(-restAllowance) }
+// throttledUntil returns the time at which the node is no longer throttled.
+func (f *follower) throttledUntil() time.Time { return f.restUntil.Add(-restAllowance) }
 
 // AdmitEdge waits until the node is no longer throttled, and then charges the node for the extra work of an edge's
 // call.
 func (c *Call) AdmitEdge(ctx context.Context) error {
-	return c.inTurn(ctx, c.follower.rested, func() { c.follower.charge(costPerEdgeCall) })
+	return c.inTurn(ctx, c.follower.throttledUntil, func() { c.follower.charge(costPerEdgeCall) })
 }
 
 // ChargeEdgeData charges the node for the ingress and the certificates in an update.

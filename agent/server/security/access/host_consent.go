@@ -13,8 +13,8 @@ import (
 	"cube/fsm"
 )
 
-// hostQuestion is new host access that needs consent.
-type hostQuestion struct {
+// consentRequest asks the user to accept new host access.
+type consentRequest struct {
 	job      string
 	name     string // what the user has to accept: the job, or its namespace if locksOut is set
 	text     string
@@ -27,21 +27,21 @@ func (s *Service) CheckHostConsent(ctx context.Context, jobs []*api.Job, accepte
 	if s.dev {
 		return nil
 	}
-	all := s.hostQuestions(jobs)
+	requests := s.consentRequests(jobs)
 	code := api.CodeConflict
 	var refused []string
-	for _, q := range all {
-		if q.locksOut && !isAdministrator(ctx) { // Only an administrator may lock others out.
+	for _, r := range requests {
+		if r.locksOut && !isAdministrator(ctx) { // Only an administrator may lock others out.
 			code = api.CodeForbidden
-		} else if slices.Contains(accepted, q.name) {
+		} else if slices.Contains(accepted, r.name) {
 			continue
 		}
-		refused = append(refused, q.text)
+		refused = append(refused, r.text)
 	}
 	if len(refused) == 0 {
 		return nil
 	}
-	return api.Errorf(code, "%s. %s", strings.Join(refused, "; "), hostConsentHint(ctx, all))
+	return api.Errorf(code, "%s. %s", strings.Join(refused, "; "), hostConsentHint(ctx, requests))
 }
 
 // HostConsentWarnings says in a plan what CheckHostConsent would refuse.
@@ -49,9 +49,9 @@ func (s *Service) HostConsentWarnings(ctx context.Context, jobs []*api.Job) (fou
 	if s.dev {
 		return nil
 	}
-	all := s.hostQuestions(jobs)
-	for _, q := range all {
-		found = append(found, wording.JobWarning(q.job, q.text, hostConsentHint(ctx, all)+"."))
+	requests := s.consentRequests(jobs)
+	for _, r := range requests {
+		found = append(found, wording.JobWarning(r.job, r.text, hostConsentHint(ctx, requests)+"."))
 	}
 	return found
 }
@@ -60,14 +60,14 @@ func isAdministrator(ctx context.Context) bool {
 	return api.PermissionsFrom(ctx).Allows(api.CapAccess, api.AllNamespaces)
 }
 
-// hostConsentHint answers all questions, so that the second attempt succeeds.
-func hostConsentHint(ctx context.Context, all []hostQuestion) string {
+// hostConsentHint covers all requests, so that the second attempt succeeds.
+func hostConsentHint(ctx context.Context, requests []consentRequest) string {
 	var names []string
-	for _, q := range all {
-		names = append(names, q.name)
+	for _, r := range requests {
+		names = append(names, r.name)
 	}
 	run := "run with -accept-host-access " + strings.Join(names, ",")
-	if !slices.ContainsFunc(all, func(q hostQuestion) bool { return q.locksOut }) {
+	if !slices.ContainsFunc(requests, func(r consentRequest) bool { return r.locksOut }) {
 		return "If you trust it with the whole machine, " + run
 	}
 	if !isAdministrator(ctx) {
@@ -76,7 +76,7 @@ func hostConsentHint(ctx context.Context, all []hostQuestion) string {
 	return "Give the job a namespace of its own with -namespace, or " + run
 }
 
-func (s *Service) hostQuestions(jobs []*api.Job) (all []hostQuestion) {
+func (s *Service) consentRequests(jobs []*api.Job) (requests []consentRequest) {
 	snapshot := s.replica.Snapshot()
 	seen := map[string]bool{}
 	for _, j := range jobs {
@@ -85,15 +85,15 @@ func (s *Service) hostQuestions(jobs []*api.Job) (all []hostQuestion) {
 		}
 		// People write their own task files, but they download Compose projects.
 		if added := addedHostAccess(snapshot.Job(j.Name), j); j.AutoVolumes && len(added) > 0 {
-			all = append(all, hostQuestion{job: j.Name, name: j.Name,
+			requests = append(requests, consentRequest{job: j.Name, name: j.Name,
 				text: fmt.Sprintf("project %q wants new host access: %s", j.Name, strings.Join(added, ", "))})
 		}
 		if namespace := j.Namespace(); !seen[namespace] && !snapshot.HasHostAccess(namespace) {
 			seen[namespace] = true
-			all = append(all, s.lockOutQuestion(snapshot, j, jobs)...)
+			requests = append(requests, s.lockOutRequest(snapshot, j, jobs)...)
 		}
 	}
-	return all
+	return requests
 }
 
 // addedHostAccess names all settings that a task has in next, but not in current, which may be nil.
@@ -111,31 +111,31 @@ func addedHostAccess(current, next *api.Job) (added []string) {
 	return added
 }
 
-// lockOutQuestion returns the question about a namespace's first job with host access, unless nobody without
+// lockOutRequest returns the request for a namespace's first job with host access, unless nobody without
 // api.CapHost has a role or a job there.
-func (s *Service) lockOutQuestion(snapshot *fsm.Snapshot, first *api.Job, submitted []*api.Job) []hostQuestion {
+func (s *Service) lockOutRequest(snapshot *fsm.Snapshot, first *api.Job, submitted []*api.Job) []consentRequest {
 	namespace := first.Namespace()
-	losers := s.granteesWithoutHost(snapshot, namespace)
-	var theirs []string
+	lockedOut := s.granteesWithoutHost(snapshot, namespace)
+	var noHostJobs []string
 	for _, j := range jobsAfter(snapshot, namespace, submitted) {
-		if tokenLoses(j) {
-			losers = append(losers, api.TaskTokenPrefix+j.Name)
+		if locksOutTaskToken(j) {
+			lockedOut = append(lockedOut, api.TaskTokenPrefix+j.Name)
 		}
 		if j.NoHost {
-			theirs = append(theirs, j.Name)
+			noHostJobs = append(noHostJobs, j.Name)
 		}
 	}
-	if len(losers)+len(theirs) == 0 {
+	if len(lockedOut)+len(noHostJobs) == 0 {
 		return nil
 	}
 	text := fmt.Sprintf("job %q gives namespace %s host access, so %s could no longer change or enter anything there",
-		first.Name, namespace, brief.List(losers, 20))
-	if len(losers) == 0 {
-		text = fmt.Sprintf("job %q gives namespace %s host access, beside jobs whose submitters lacked the %s capability: %s", first.Name, namespace, api.CapHost, brief.List(theirs, 20))
-	} else if len(theirs) > 0 {
-		text += fmt.Sprintf(" (their jobs would keep running beside it: %s)", brief.List(theirs, 20))
+		first.Name, namespace, brief.List(lockedOut, 20))
+	if len(lockedOut) == 0 {
+		text = fmt.Sprintf("job %q gives namespace %s host access, beside jobs whose submitters lacked the %s capability: %s", first.Name, namespace, api.CapHost, brief.List(noHostJobs, 20))
+	} else if len(noHostJobs) > 0 {
+		text += fmt.Sprintf(" (their jobs would keep running beside it: %s)", brief.List(noHostJobs, 20))
 	}
-	return []hostQuestion{{job: first.Name, name: namespace, text: text, locksOut: true}}
+	return []consentRequest{{job: first.Name, name: namespace, text: text, locksOut: true}}
 }
 
 // granteesWithoutHost returns those who would be locked out of the namespace, including people who are only invited.
@@ -176,8 +176,8 @@ func jobsAfter(snapshot *fsm.Snapshot, namespace string, submitted []*api.Job) [
 	return jobs
 }
 
-// tokenLoses reports whether host access in the job's namespace would lock out the token of one of its tasks.
-func tokenLoses(j *api.Job) bool {
+// locksOutTaskToken reports whether host access in the job's namespace would lock out the token of one of its tasks.
+func locksOutTaskToken(j *api.Job) bool {
 	var p api.Permissions
 	for _, t := range j.Tasks {
 		if t.API != nil {
