@@ -145,6 +145,7 @@ func TestOlderFailureIsNoConsequence(t *testing.T) {
 }
 
 func TestProblemOutlivesItsLeader(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 3, 1)
 		c.NodesReady(1, time.Minute)
@@ -170,6 +171,7 @@ func TestProblemOutlivesItsLeader(t *testing.T) {
 }
 
 func TestFlappingIsFolded(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := runOnFirst(t, 1, map[string]string{"web": ""})
 		chat := c.onCall()

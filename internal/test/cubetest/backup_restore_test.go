@@ -232,6 +232,7 @@ func (c *Cluster) resume() {
 }
 
 func TestStateIsBackedUpForNewVolumesAndPasswords(t *testing.T) {
+	tier.Slow(t)
 	withOperator(t, 1, func(o *operator) {
 		o.consents = true
 		o.must("operator backup now")

@@ -14,6 +14,7 @@ import (
 	"cube/api"
 	"cube/internal/protocol/generation"
 	"cube/internal/test/memnet"
+	"cube/internal/test/tier"
 )
 
 // aging is enough for a machine to report a newer generation, and for the servers to pass that on.
@@ -138,6 +139,7 @@ func (a *Agent) powerCut() {
 
 // The snapshot is as new as the original, so only the original's presence gives it away.
 func TestCopyOfARunningMachineWaits(t *testing.T) {
+	tier.Slow(t)
 	withEachMachine(t, []string{"client", "one of three", "only server"}, func(c *Cluster, a *Agent) {
 		clone := c.Snapshot(a, "10.0.4.1")
 		clone.Start()
@@ -220,6 +222,7 @@ func TestCopyNeedsNoQuorumToWaitOrToTakeOver(t *testing.T) {
 
 // Nobody is left to say how old these copies are. They would write to the cluster's stores, and point its DNS at them.
 func TestCopiesOfAllServersWaitForAPerson(t *testing.T) {
+	tier.Slow(t)
 	withEachMachine(t, []string{"only server", "one of three"}, func(c *Cluster, _ *Agent) {
 		var clones []*Copy
 		for i, s := range c.Servers {
@@ -271,6 +274,7 @@ func TestAnotherClusterConfirmsNoCopy(t *testing.T) {
 
 // The copy may well connect to another server than the original.
 func TestCopyCannotSilenceARunningNode(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := NewBoth(t, 3, 1)
 		c.NodesReady(len(c.Clients), time.Minute)
@@ -333,6 +337,7 @@ func TestCopyOfAServerGetsANewIdentity(t *testing.T) {
 }
 
 func TestRealMachineNeverWaits(t *testing.T) {
+	tier.Slow(t)
 	withEachMachine(t, []string{"client", "one of three", "only server"}, func(c *Cluster, a *Agent) {
 		old := c.Snapshot(a, "10.0.4.1")
 		time.Sleep(aging)

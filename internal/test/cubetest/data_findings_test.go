@@ -75,6 +75,7 @@ func TestRecoveredCopyReturnsToItsInstance(t *testing.T) {
 }
 
 func TestRestoreSaysThatTheJobHasAnotherVolumeNow(t *testing.T) {
+	tier.Slow(t)
 	for name, line := range map[string]string{"trash": "volume recover old", "backup": "volume restore -to n1 old latest"} {
 		t.Run(name, func(t *testing.T) {
 			replay(t, func(o *operator, db *app) {
@@ -594,6 +595,7 @@ func TestVolumeOfAStartingInstanceIsGuarded(t *testing.T) {
 }
 
 func TestRestoreThatUndoesARenameKeepsTheHostPath(t *testing.T) {
+	tier.Slow(t)
 	for _, name := range []string{"db", "db2"} {
 		withOperator(t, 1, func(o *operator) {
 			db := o.apps[0]
@@ -608,6 +610,7 @@ func TestRestoreThatUndoesARenameKeepsTheHostPath(t *testing.T) {
 }
 
 func TestSecondRestoreKeepsTheCopyThatWasChosenLast(t *testing.T) {
+	tier.Slow(t)
 	withOperator(t, 1, func(o *operator) {
 		o.consents = true
 		first := o.machineOf("db")

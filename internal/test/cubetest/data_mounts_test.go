@@ -11,6 +11,7 @@ import (
 
 	"cube/api"
 	"cube/internal/test/memnet"
+	"cube/internal/test/tier"
 )
 
 func TestWriterStaysWithItsHostPath(t *testing.T) {
@@ -124,6 +125,7 @@ func TestRenamedJobIsAskedAboutItsHostPath(t *testing.T) {
 }
 
 func TestAdviceIfARestoreSeparatesTheVolumesOfAService(t *testing.T) {
+	tier.Slow(t)
 	for _, compose := range []bool{true, false} {
 		withOperator(t, 1, func(o *operator) {
 			db := o.apps[0]
@@ -142,6 +144,7 @@ func TestAdviceIfARestoreSeparatesTheVolumesOfAService(t *testing.T) {
 }
 
 func TestNoAdviceMovesAVolumeOntoAConfiguredDirectory(t *testing.T) {
+	tier.Slow(t)
 	withOperator(t, 1, func(o *operator) {
 		db := o.apps[0]
 		o.consents = true
@@ -172,6 +175,7 @@ func TestNoAdviceMovesAnInstanceThatLacksADirectory(t *testing.T) {
 }
 
 func TestHelpersComeAndGoWithoutConsent(t *testing.T) {
+	tier.Slow(t)
 	withImageVolumes(t, func(c *volumeImages) {
 		task := func(name, source, destination, access string) string {
 			return fakeTask(name,

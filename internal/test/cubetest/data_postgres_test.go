@@ -17,6 +17,7 @@ import (
 
 	"cube/client/driver"
 	"cube/internal/lib/pgwal"
+	"cube/internal/test/tier"
 )
 
 // This file makes a program enough of a PostgreSQL for continuous backups. Its log has a commit record for each row.
@@ -166,6 +167,7 @@ func TestDeadMachineCostsSecondsWithContinuousBackups(t *testing.T) {
 }
 
 func TestImportAfterTheSnapshotIsNoDatabaseThatStartedOver(t *testing.T) {
+	tier.Slow(t)
 	withOperator(t, 1, func(o *operator) {
 		db := o.apps[0]
 		o.consents = true

@@ -30,6 +30,7 @@ task "db" {
 
 // Neither idle connections nor min_healthy_time prolong the outage while a task's only instance is replaced.
 func TestSingleInstanceIsReplacedQuickly(t *testing.T) {
+	tier.Slow(t)
 	withTables(t, "", func(t *testing.T, c *Cluster, _, node *nodeTable) {
 		c.Submit(fmt.Sprintf(databaseTask, 1, 1, false))
 		c.healthy("db", 1, time.Minute)

@@ -169,6 +169,7 @@ func TestFailingCheckEndsTraffic(t *testing.T) {
 }
 
 func TestTableOutlivesServers(t *testing.T) {
+	tier.Slow(t)
 	withTables(t, "", func(t *testing.T, c *Cluster, edge, node *nodeTable) {
 		for _, s := range c.Servers {
 			s.Crash()
@@ -209,6 +210,7 @@ func TestNewNamesResolveWithoutQuorum(t *testing.T) {
 }
 
 func TestTablesAfterRestore(t *testing.T) {
+	tier.Slow(t)
 	withTables(t, "", func(t *testing.T, c *Cluster, edge, node *nodeTable) {
 		before, saved := node.reaches("web", 3, 0), saveSnapshot(t, c)
 		c.Submit(routedTask("web", 5, ""))
@@ -251,6 +253,7 @@ func TestNameOfStoppedJob(t *testing.T) {
 }
 
 func TestFloodOfNames(t *testing.T) {
+	tier.Slow(t)
 	withTables(t, "", func(t *testing.T, _ *Cluster, _, node *nodeTable) {
 		before := node.questions.Load()
 		var lookups sync.WaitGroup
@@ -368,6 +371,7 @@ func (*nodeTable) RequestTotals(context.Context, []string) (map[string]rpc.Reque
 }
 
 func TestRoutePasswordReachesEdges(t *testing.T) {
+	tier.Slow(t)
 	withTables(t, "", func(t *testing.T, c *Cluster, edge, _ *nodeTable) {
 		a := c.Clients[0]
 		set := func(value string) rpc.PasswordVerifier {

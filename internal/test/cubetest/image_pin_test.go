@@ -6,9 +6,11 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/internal/test/tier"
 )
 
 func TestWhichSubmissionsFollowATag(t *testing.T) {
+	tier.Slow(t)
 	withReleaser(t, 1, func(o *releaser) {
 		o.registry.check = func(started, []started) {}
 		task := func(name, image, more string) string {

@@ -16,6 +16,7 @@ import (
 // TestRevertAfterAMonth reverts to the oldest of the ten retained versions. Its image has no tag, so only that version
 // keeps the image in the store.
 func TestRevertAfterAMonth(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := newImageCluster(t, 1, func(s *config.Server) {
 			s.ImageStoreSize = 10 << 20

@@ -20,6 +20,7 @@ import (
 	"cube/internal/lib/ociarchive"
 	"cube/internal/lib/ociarchive/archivetest"
 	"cube/internal/test/memnet"
+	"cube/internal/test/tier"
 )
 
 // imageCluster is a cluster with one node. Tests download images with the credentials of that node's instances.
@@ -230,6 +231,7 @@ func TestAttackImageOfOtherNamespace(t *testing.T) {
 }
 
 func TestImagePinningAndCleanup(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := newImageCluster(t, 1)
 		client, ctx, w := c.Up(), t.Context(), api.WriteMeta{}

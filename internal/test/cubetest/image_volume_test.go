@@ -18,6 +18,7 @@ import (
 	"cube/client/driver/fake"
 	"cube/internal/model"
 	"cube/internal/test/memnet"
+	"cube/internal/test/tier"
 )
 
 // volumeImages is a cluster with one node, whose images have VOLUMEs.
@@ -168,6 +169,7 @@ func TestUnreadableImageStopsNoRenamedOrDisconnectedInstance(t *testing.T) {
 }
 
 func TestImageVolumesNearDataNeedConsent(t *testing.T) {
+	tier.Slow(t)
 	const scratch = `ephemeral_disk { destination = "/pg" }`
 	for _, files := range [][2]string{
 		{dbProjectOf("db:18", outerVolume), dbProjectOf("db:17", outerVolume)},
@@ -184,6 +186,7 @@ func TestImageVolumesNearDataNeedConsent(t *testing.T) {
 }
 
 func TestImageVolumesOfAProject(t *testing.T) {
+	tier.Slow(t)
 	withImageVolumes(t, func(c *volumeImages) {
 		warnings := c.deploys(dbProjectOf("db:17", outerVolume)).Warnings
 		if !strings.Contains(fmt.Sprint(warnings), "mount it at /pg/data") {

@@ -12,6 +12,7 @@ import (
 	"cube/api/logmerge"
 	"cube/api/rest"
 	"cube/internal/test/memnet"
+	"cube/internal/test/tier"
 )
 
 func chatty(count int) string {
@@ -68,6 +69,7 @@ func summarize(lines []httpapi.JobLogLine) (all []string) {
 }
 
 func TestJobLogs(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 3, 2)
 		c.NodesReady(2, 30*time.Second)

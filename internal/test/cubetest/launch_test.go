@@ -68,6 +68,7 @@ task "backup" {
 // TestDispatchOnce repeats dispatch requests with the same request ID while leaders crash. Each ID must launch exactly
 // one job, and every repeat must return the same job name.
 func TestDispatchOnce(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 3, 2)
 		c.NodesReady(2, 30*time.Second)

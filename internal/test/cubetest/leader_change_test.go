@@ -180,6 +180,7 @@ func TestReleaseStepSurvivesLeaderChange(t *testing.T) {
 }
 
 func TestNewLeaderWaitsForEdges(t *testing.T) {
+	tier.Slow(t)
 	withTables(t, "", func(t *testing.T, c *Cluster, _, _ *nodeTable) {
 		c.Net.SetLatency(20*time.Millisecond, 0)
 		for range 3 {

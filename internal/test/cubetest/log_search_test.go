@@ -11,6 +11,7 @@ import (
 	"cube/api/rest"
 	"cube/client"
 	"cube/internal/test/memnet"
+	"cube/internal/test/tier"
 )
 
 // search returns the lines as "NODE TEXT", and all notices as one text.
@@ -51,6 +52,7 @@ func (a *Agent) storedLogs() []string {
 }
 
 func TestLogSearchAcrossNodes(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c, ctx := New(t, 3, 2), t.Context()
 		c.NodesReady(2, time.Minute)
@@ -98,6 +100,7 @@ func TestLogSearchAcrossNodes(t *testing.T) {
 }
 
 func TestLogSearchOfFrequentJob(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 1, 1)
 		c.NodesReady(1, time.Minute)

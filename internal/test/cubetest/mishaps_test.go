@@ -12,6 +12,7 @@ import (
 	"cube/agent/server/network/certificates/certtest"
 	"cube/api"
 	"cube/internal/test/memnet"
+	"cube/internal/test/tier"
 )
 
 // mishap is something that goes wrong at night.
@@ -85,6 +86,7 @@ func mishaps() []mishap {
 // TestMishaps checks that each mishap is the same one problem on every screen, that one message announces it in time,
 // and that one more follows the repair.
 func TestMishaps(t *testing.T) {
+	tier.Slow(t)
 	for _, m := range mishaps() {
 		t.Run(m.title, func(t *testing.T) {
 			m.stage(t, func(s *scene) {

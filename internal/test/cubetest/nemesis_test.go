@@ -38,7 +38,7 @@ const (
 // one node must be reported, with advice that works. The faults that outlast the storm must be announced, and in the
 // end, all alarms must be closed.
 func TestNemesis(t *testing.T) {
-	tier.Search(t, tier.Seeds{Short: 2, CI: 3, Long: 500}, func(t *testing.T, seed uint64) {
+	tier.Search(t, tier.Seeds{Short: 1, CI: 3, Long: 500}, func(t *testing.T, seed uint64) {
 		memnet.Bubble(t, func(t *testing.T) { history(t, seed) })
 	})
 }

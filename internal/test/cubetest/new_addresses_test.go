@@ -14,9 +14,11 @@ import (
 
 	"cube/api"
 	"cube/internal/test/memnet"
+	"cube/internal/test/tier"
 )
 
 func TestServersReturnAtOtherAddresses(t *testing.T) {
+	tier.Slow(t)
 	for name, addresses := range map[string][]string{
 		"alone":   {"10.0.2.1"},
 		"new":     {"10.0.2.1", "10.0.2.2", "10.0.2.3"},

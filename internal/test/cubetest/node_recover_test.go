@@ -125,6 +125,7 @@ func (o *operator) recoverAtOnce(m *Agent, plan ...string) {
 }
 
 func TestRecoveryAsksOnceForEverything(t *testing.T) {
+	tier.Slow(t)
 	withBackups(t, 1, func(o *operator, _ *app) {
 		m := o.machineOf("db")
 		o.runOn(m, "default", "job \"site\" {\ntogether = true\n"+writingTask("a", backedUp, "")+
@@ -186,6 +187,7 @@ func TestRecoveryGoesOnWhereItStopped(t *testing.T) {
 }
 
 func TestRecoveryOfOneSlot(t *testing.T) {
+	tier.Slow(t)
 	withBackups(t, 1, func(o *operator, _ *app) {
 		o.must("task scale db 2")
 		o.pause(90)
@@ -210,6 +212,7 @@ func TestRecoveryOfOneSlot(t *testing.T) {
 }
 
 func TestRecoveryCountsRoom(t *testing.T) {
+	tier.Slow(t)
 	withBackups(t, 1, func(o *operator, _ *app) {
 		m := o.machineOf("db")
 		memory := func(percent int64) string {
@@ -239,6 +242,7 @@ func TestRecoveryOfSharedDirectory(t *testing.T) {
 }
 
 func TestRecoveryOfServerWithoutNode(t *testing.T) {
+	tier.Slow(t)
 	withBackups(t, 3, func(o *operator, _ *app) {
 		leader := o.Leader()
 		o.expect(1, "node recover "+leader.Name, "isn't lost")
@@ -260,6 +264,7 @@ func TestRecoveryRefusesMachineThatAnswers(t *testing.T) {
 }
 
 func TestRecoveryNeitherSplitsNorRevivesData(t *testing.T) {
+	tier.Slow(t)
 	withBackups(t, 1, func(o *operator, _ *app) {
 		m := o.machineOf("db")
 		o.runOn(m, "default", "job \"site\" {\ntogether = true\n"+writingTask("a", backedUp, "")+

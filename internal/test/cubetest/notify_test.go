@@ -17,6 +17,7 @@ import (
 	"cube/agent/server/operations/notify"
 	"cube/api"
 	"cube/internal/test/memnet"
+	"cube/internal/test/tier"
 )
 
 // webhookSecret is part of every webhook's URL.
@@ -272,6 +273,7 @@ func TestNotificationsSurviveLeaderChanges(t *testing.T) {
 }
 
 func TestNotifyRateLimit(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c, chat := newNotifyCluster(t, 1, func(a *Agent) { a.addWebhook(deploymentsStarted("ops")) })
 		var want []string

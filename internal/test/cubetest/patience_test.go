@@ -278,6 +278,7 @@ func TestSlowHandshakeGetsThrough(t *testing.T) {
 }
 
 func TestSlowStartAfterASlowStopGetsItsOwnTime(t *testing.T) {
+	tier.Slow(t)
 	withNodes(t, 1, 1, func(t *testing.T, c *Cluster) {
 		for version := uint64(1); version <= 2; version++ {
 			c.Submit(fakeTask("shop", fmt.Sprintf(`env = { VERSION = "%d" }`, version),

@@ -74,6 +74,7 @@ func withFullQuota(t *testing.T, settings string, test func(*testing.T, *Cluster
 }
 
 func TestQuotaBlocksAndWakesJobs(t *testing.T) {
+	tier.Slow(t)
 	for _, settings := range []string{"count = 2", `type = "system"`} {
 		withFullQuota(t, "", func(t *testing.T, c *Cluster) {
 			client, source := c.Leader().API(), shopTask("more", settings)

@@ -55,6 +55,7 @@ func (o *operator) awaitNoRehearsal() {
 }
 
 func TestRehearsal(t *testing.T) {
+	tier.Slow(t)
 	withBackups(t, 1, func(o *operator, db *app) {
 		const rehearse = "volume backup rehearse "
 		o.expect(1, rehearse+"db-data", "has no checks")
@@ -122,6 +123,7 @@ func (o *operator) startDrill() administrator {
 }
 
 func TestDrillProvesItsBackupsOnHold(t *testing.T) {
+	tier.Slow(t)
 	for _, continuous := range []bool{false, true} {
 		withOperator(t, 1, func(o *operator) {
 			const rehearse = "volume backup rehearse db-data -- echo"

@@ -455,6 +455,7 @@ func TestReleaseStepAndCanaries(t *testing.T) {
 }
 
 func TestRemovedTaskOutlastsFailedReleaseStep(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := oneOffs{New(t, 1, 1), "shop"}
 		c.NodesReady(1, 30*time.Second)

@@ -97,6 +97,7 @@ func TestMassNodeLoss(t *testing.T) {
 // TestPortTaken occupies a static port outside of Cube. The scheduler must avoid the port for a while and report the
 // reason. It must use the port soon after it is free, even if nothing else happens.
 func TestPortTaken(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 3, 2)
 		c.NodesReady(2, 30*time.Second)

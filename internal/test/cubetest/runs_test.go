@@ -307,6 +307,7 @@ func TestARunStartsAfreshFromTheQueue(t *testing.T) {
 }
 
 func TestResultsOutlastWhatHappensLater(t *testing.T) {
+	tier.Slow(t)
 	withNodes(t, 1, 3, func(t *testing.T, c *Cluster) {
 		ctx, w := t.Context(), api.WriteMeta{}
 		c.Submit(batchTask("piece", "1m", "parameterized { parallel = 1 }"))

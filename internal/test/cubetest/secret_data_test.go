@@ -10,6 +10,7 @@ import (
 
 	"cube/api"
 	"cube/internal/test/memnet"
+	"cube/internal/test/tier"
 )
 
 func TestSecretChangesUnderData(t *testing.T) {
@@ -125,6 +126,7 @@ func TestPasswordChangesWithTheNameOfItsTask(t *testing.T) {
 }
 
 func TestRestoreNamesTheChangedPassword(t *testing.T) {
+	tier.Slow(t)
 	withOperator(t, 1, func(o *operator) {
 		o.consents = true
 		m := o.Clients[0]
@@ -153,6 +155,7 @@ func TestRestoreNamesTheChangedPassword(t *testing.T) {
 }
 
 func TestRestoreFromBeforeTheHistoryOfItsJob(t *testing.T) {
+	tier.Slow(t)
 	withOperator(t, 1, func(o *operator) {
 		o.consents = true
 		source := func(edit int) string {

@@ -13,6 +13,7 @@ import (
 
 	"cube/api"
 	"cube/internal/test/memnet"
+	"cube/internal/test/tier"
 )
 
 // administrator types commands for the settings of a cluster with a chat server.
@@ -144,6 +145,7 @@ func TestWebhookKeepsItsMessagesWhenItsURLChanges(t *testing.T) {
 }
 
 func TestRestoredClusterIsSilentDuringTheHold(t *testing.T) {
+	tier.Slow(t)
 	withAdministrator(t, 1, func(a administrator) {
 		a.applies(0, a.backupBlock()+notifyBlock("ops", webhookURL("ops")))
 		a.types(0, "operator backup now")

@@ -27,6 +27,7 @@ import (
 	"cube/api"
 	"cube/api/rest"
 	"cube/internal/test/memnet"
+	"cube/internal/test/tier"
 )
 
 const issuerURL, otherIssuerURL = "http://127.0.0.1:9", "http://127.0.0.1:10"
@@ -146,6 +147,7 @@ func (i *issuer) finish(r api.SSOFinish) (*api.IssuedToken, error) {
 }
 
 func TestSSORefusesIDTokens(t *testing.T) {
+	tier.Slow(t)
 	withIssuer(t, func(t *testing.T, i *issuer) {
 		leader := LeaderOf(i.servers...)
 		for _, who := range []string{"github:ref=main", "github:repository=acme/*", "github:repository=",
@@ -223,6 +225,7 @@ func TestSSOLimitsStrangers(t *testing.T) {
 }
 
 func TestSSORefusesCallbacks(t *testing.T) {
+	tier.Slow(t)
 	withIssuer(t, func(t *testing.T, i *issuer) {
 		for _, origin := range []string{"", "https://", "https://evil.test", "http://127.0.0.1@evil.test",
 			"http://127.0.0.1.evil.test", "http://127.0.0.1/redirect?to="} {

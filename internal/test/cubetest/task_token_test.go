@@ -12,6 +12,7 @@ import (
 	"cube/api/rest"
 	"cube/internal/protocol/identity"
 	"cube/internal/test/memnet"
+	"cube/internal/test/tier"
 )
 
 // tokenHolders runs tasks with api blocks, and uses their tokens.
@@ -197,6 +198,7 @@ func TestTaskTokenNeverReturnsWithItsSubmittersName(t *testing.T) {
 }
 
 func TestTaskTokenFollowsItsSubmittersRoles(t *testing.T) {
+	tier.Slow(t)
 	withTokenHolders(t, func(t *testing.T, h *tokenHolders) {
 		ctx, w := t.Context(), api.WriteMeta{}
 		token, err := h.Up().CreateToken(ctx, api.TokenRequest{Name: "ci", Role: api.RoleCI, For: time.Hour}, w)

@@ -11,6 +11,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/internal/test/memnet"
+	"cube/internal/test/tier"
 )
 
 func (a *Agent) killInstances() {
@@ -128,6 +129,7 @@ func (c *Cluster) checkApart(job string, count int) {
 }
 
 func TestInstancesStayApart(t *testing.T) {
+	tier.Slow(t)
 	for _, algorithm := range api.Algorithms() {
 		t.Run(algorithm, func(t *testing.T) {
 			memnet.Bubble(t, func(t *testing.T) {

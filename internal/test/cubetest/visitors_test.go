@@ -169,6 +169,7 @@ func (c *Cluster) shows(job, status, problem string, within time.Duration) {
 }
 
 func TestFailingRouteIsAProblem(t *testing.T) {
+	tier.Slow(t)
 	withSite(t, 3, func(t *testing.T, s *site) {
 		const failing, over = "Error: web: Requests to web.example.com are failing", "Resolved after"
 		const server = "Warning: s"

@@ -296,6 +296,7 @@ func TestAttackWatchWithManySockets(t *testing.T) {
 }
 
 func TestWatchWithSlowClient(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 1, 0)
 		s, token := c.Leader(), c.serviceToken("ui", 0)
