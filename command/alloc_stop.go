@@ -40,7 +40,7 @@ Waits until the instance has stopped. Pressing Ctrl-C detaches without canceling
 				fmt.Fprintln(s.Stdout, eval.ID)
 				return nil
 			}
-			return waitForStop(ctx, s, cluster, o, eval, a.Job, newStopCondition(a.ID, "instance "+printable(a.Name)))
+			return waitForAllocationStop(ctx, s, cluster, o, eval.ID, a)
 		},
 	}
 }

@@ -71,8 +71,6 @@ func (c *command) Run(args []string) int {
 	err = c.run(ctx, s, positional)
 	if err == nil {
 		s.updateLoginServers(ctx)
-	} else if strings.HasPrefix(c.name, "volume ") && len(positional) > 0 {
-		err = s.explainShared(ctx, positional[0], err)
 	}
 	return s.report(err)
 }

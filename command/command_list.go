@@ -35,6 +35,9 @@ func (m *Meta) commands() map[string]runner {
 		all[hiddenSupervise] = m.Supervise(m)
 	}
 	for _, c := range m.leafCommands() {
+		if strings.HasPrefix(c.name, "volume ") {
+			explainSharedOnError(c)
+		}
 		all[c.name] = c
 		if verb, ok := strings.CutPrefix(c.name, "task "); ok && slices.Contains(commonCommands(), verb) {
 			short := *c

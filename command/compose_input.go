@@ -112,20 +112,21 @@ func (v *variableFlags) loadCompose(ctx context.Context, s *session, file source
 	return p, nil
 }
 
-// composeSubmission generates the task file for a Compose project, and records the project in the session.
-func (v *variableFlags) composeSubmission(ctx context.Context, s *session, file sourceFile) (api.Submission, error) {
-	p, err := v.loadCompose(ctx, s, file)
+// readCompose generates the task file for a Compose project.
+func (p *Project) readCompose(ctx context.Context) (api.Submission, error) {
+	loaded, err := p.inputs.loadCompose(ctx, p.s, p.source)
 	if err != nil {
 		return api.Submission{}, err
 	}
-	job, err := convert.Compose(&p.Project, convert.Options{FileName: p.MainFile})
+	job, err := convert.Compose(&loaded.Project, convert.Options{FileName: loaded.MainFile})
 	if err != nil {
 		return api.Submission{}, failed(err, "reading the Compose project")
 	}
-	v.project.secret = p.SecretFiles
-	s.compose = &composeInput{project: p, job: job, origin: originOf(ctx, s, p.Dir),
+	p.inputs.project.secret = loaded.SecretFiles
+	p.compose = &composeInput{project: loaded, job: job, origin: originOf(ctx, p.s, loaded.Dir),
 		projects: map[string]string{}}
-	return api.Submission{Source: string(job.HCL), FileName: p.MainFile, Variables: job.Variables}, nil
+	p.s.ExplainWith(p.compose)
+	return api.Submission{Source: string(job.HCL), FileName: loaded.MainFile, Variables: job.Variables}, nil
 }
 
 // checkJobs refuses a project that would take another's job, lose its own, or expects to share something with another.
@@ -300,12 +301,8 @@ func (c *composeInput) noteEdits(ctx context.Context, s *session, root *project.
 	s.logStep(false, "changed: %s", brief.List(names, 3))
 }
 
-// relocate replaces the positions in the generated task file, which the user has never seen, with the project's keys.
-// c may be nil.
-func (c *composeInput) relocate(message string) string {
-	if c == nil {
-		return message
-	}
+// Relocate replaces the positions in the generated task file, which the user has never seen, with the project's keys.
+func (c *composeInput) Relocate(message string) string {
 	// The parser's errors quote the line, indented.
 	position := regexp.MustCompile(regexp.QuoteMeta(c.project.MainFile) + `:(\d+)(?::\d+)?(: .*)(?:\n[ \t].*)*`)
 	return position.ReplaceAllStringFunc(message, func(found string) string {

@@ -124,10 +124,10 @@ func (c *composeInput) checkRenamed(s *session, name string, other *api.Job, vol
 	return api.Errorf(api.CodeDataLoss, "this project has run as job %q, so the new job %q would start without its data. To go on with that job, set 'name: %s' at the top of the Compose file. To start empty, add -accept-loss %s", other.Name, name, project, strings.Join(left, ","))
 }
 
-// renameHint adds the way out for a Compose user to the servers' refusal of a rename. c may be nil.
-func (c *composeInput) renameHint(s *session, err error) {
+// Hint says how to keep the job of a project that the servers take for a renamed one.
+func (c *composeInput) Hint(s *session, err error) {
 	for _, l := range api.LossesOf(err) {
-		if c != nil && l.Kind == api.LossRenamed && c.projects[l.Data.Job] != "" {
+		if l.Kind == api.LossRenamed && c.projects[l.Data.Job] != "" {
 			fmt.Fprintf(s.Stderr, "To go on with job %q instead, set 'name: %s' at the top of the Compose file\n",
 				l.Data.Job, printable(c.projects[l.Data.Job]))
 			return

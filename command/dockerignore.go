@@ -71,13 +71,11 @@ func secretFiles(jobs ...*api.Job) (paths []string) {
 }
 
 // warnAboutCopiedSecrets only warns, because the Dockerfile may not copy the files, or may need them.
-func warnAboutCopiedSecrets(s *session, root *project.Root, j *api.Job, b api.Build, copied *project.Build) {
+func warnAboutCopiedSecrets(s *session, root *project.Root, j *api.Job, b api.Build, copied *project.Build,
+	composeSecrets []string) {
 	files := ignoreFiles(root, j, b)
 	d := files[len(files)-1]
-	paths := secretFiles(j)
-	if s.compose != nil {
-		paths = append(paths, s.compose.project.SecretFiles...)
-	}
+	paths := append(secretFiles(j), composeSecrets...)
 	for _, name := range d.admitted(paths...) {
 		if !isFile(filepath.Join(copied.Context, name)) {
 			continue

@@ -50,12 +50,14 @@ func (s *session) report(err error) int {
 		s.hint(err)
 	case errors.As(err, &f) && api.CodeOf(f.err) == api.CodeNotFound:
 		// Not-found errors are self-explanatory, so omit the action.
-		fmt.Fprintf(s.Stderr, "Error: %s\n", printableLines(s.compose.relocate(f.err.Error())))
+		fmt.Fprintf(s.Stderr, "Error: %s\n", printableLines(s.relocate(f.err.Error())))
 	case errors.As(err, &f):
 		fmt.Fprintf(s.Stderr, "Error %s: %s\n", printable(f.action),
-			strings.TrimRight(printableLines(s.compose.relocate(f.err.Error())), "\n"))
+			strings.TrimRight(printableLines(s.relocate(f.err.Error())), "\n"))
 		s.hint(f.err)
-		s.compose.renameHint(s, f.err)
+		if s.explainer != nil {
+			s.explainer.Hint(s, f.err)
+		}
 	default:
 		fmt.Fprintf(s.Stderr, "Error: %s\n", printableLines(err.Error()))
 	}

@@ -92,6 +92,9 @@ func (i *indexFlag) declareCheck(f *flag.FlagSet) {
 		"Make the change only if the job's modify index still has this `value`. 'cube task plan' and 'cube task history' show the index. 0 means that the job must not exist yet.")
 }
 
+// defaultTimeout is how long to wait by default for a job that makes no progress.
+const defaultTimeout = 5 * time.Minute
+
 // timeoutFlag is the value of the -timeout flag.
 type timeoutFlag struct {
 	time.Duration

@@ -250,7 +250,7 @@ func (r *machineRecovery) ask() error {
 }
 
 func (r *machineRecovery) carryOut(ctx context.Context) error {
-	r.monitor = r.read.monitor(r.s, r.cluster)
+	r.monitor = newMonitorFor(r.s, r.cluster, &r.read)
 	failures := r.forEachStep(ctx, r.startRestore)
 	if err := r.refusedOutright(failures); err != nil {
 		return err

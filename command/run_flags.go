@@ -8,18 +8,16 @@ import (
 	"cube/api"
 )
 
-// runFlags holds the flags shared by commands that modify a job and wait for the result. The variable flags are only
-// used by 'cube task run'.
+// runFlags holds the flags shared by commands that modify a job and wait for the result.
 type runFlags struct {
 	scale *api.ScaleRequest // see runCondition
 
-	variables variableFlags
-	detach    bool
-	json      bool // print the API's response instead of waiting
-	verbose   bool
-	timeout   timeoutFlag
-	check     indexFlag
-	secret    string // the secret that is being rolled out, if any
+	detach  bool
+	json    bool // print the API's response instead of waiting
+	verbose bool
+	timeout timeoutFlag
+	check   indexFlag
+	secret  string // the secret that is being rolled out, if any
 
 	showAddresses bool // print the jobs' URLs and names at the end
 	awaitsBatch   bool // wait until batch jobs have ended, not only until they run

@@ -12,10 +12,27 @@ type session struct {
 	*Meta
 	style     style
 	general   generalFlags
-	errorCode int           // exit code to use on error
-	compose   *composeInput // nil unless the command has read a Compose project
-	typedName string        // the first argument of a command with jobArg, without the namespace that was added
-	reseeded  []string      // the volumes whose files the submission is meant to replace
+	errorCode int       // exit code to use on error
+	typedName string    // the first argument of a command with jobArg, without the namespace that was added
+	explainer Explainer // nil unless the command has called ExplainWith
+}
+
+// Explainer knows what the user wrote, where the servers only saw a file that the command generated from it.
+type Explainer interface {
+	// Relocate replaces the positions in an error or a warning with those that the user knows.
+	Relocate(message string) string
+	// Hint prints what to do about an error, if it knows. The error itself has been printed.
+	Hint(s *session, err error)
+}
+
+// ExplainWith passes the errors and warnings that the session prints from now on through e.
+func (s *session) ExplainWith(e Explainer) { s.explainer = e }
+
+func (s *session) relocate(message string) string {
+	if s.explainer == nil {
+		return message
+	}
+	return s.explainer.Relocate(message)
 }
 
 // generalFlags are the flags shared by all commands. Offline commands omit -address.

@@ -124,11 +124,11 @@ func parseSimArgs(ctx context.Context, s *session, variables *variableFlags,
 			}
 			what.Scale = &api.ScaleAssumption{Job: job, Task: task, Count: count}
 		case "run":
-			submission, err := variables.submission(ctx, s, namedFile(arg))
+			project, err := Read(ctx, s, variables, namedFile(arg))
 			if err != nil {
 				return r, err
 			}
-			what.Run = &submission
+			what.Run = &project.Submission
 		}
 		r.Changes = append(r.Changes, what)
 	}

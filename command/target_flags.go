@@ -14,10 +14,17 @@ import (
 	"cube/api"
 )
 
-// targetFlags say what a submission is part of, and where its code comes from. 'task run' and 'task plan' share them.
-type targetFlags struct{ preview, from, set string }
+// targetFlags say what a submission consists of, what it is part of, and where its code comes from. 'task run' and
+// 'task plan' share them.
+type targetFlags struct {
+	inputs             variableFlags
+	pull               bool
+	preview, from, set string
+}
 
 func (t *targetFlags) declare(f *flag.FlagSet) {
+	t.inputs.declare(f)
+	f.BoolVar(&t.pull, "pull", false, "Follow moved image tags even for tasks that have data, such as databases, and refresh the base images of builds. Fail if a registry doesn't answer.")
 	f.Func("preview", "Run a copy with its own URL and data, under this `name`, such as a branch. It is deleted with its data 3 days after its last run.", nonEmpty(&t.preview))
 	f.Func("from", "Promote the images that the same jobs run in this `namespace`, instead of building them.",
 		nonEmpty(&t.from))
@@ -36,34 +43,43 @@ func nonEmpty(to *string) func(string) error {
 	}
 }
 
-// submission reads the input for the target. With -preview, that becomes the session's namespace.
-func (t *targetFlags) submission(ctx context.Context, s *session, v *variableFlags,
-	input sourceFile) (sub api.Submission, err error) {
-	if t.set != "" && !input.isTaskDirectory() {
-		return sub, errors.New("-set needs a directory of task files")
+// Read reads a project to run or to plan. With -preview, the preview becomes the session's namespace.
+func (t *targetFlags) Read(ctx context.Context, s *session, source sourceFile) (*Project, error) {
+	if t.set != "" && !source.isTaskDirectory() {
+		return nil, errors.New("-set needs a directory of task files")
 	}
 	if t.preview != "" {
-		s.general.namespace, err = previewNamespace(s.general.namespace, t.preview)
+		namespace, err := previewNamespace(s.general.namespace, t.preview)
 		if err != nil {
-			return sub, err
+			return nil, err
 		}
+		s.general.namespace = namespace
 	}
-	sub, err = v.submission(ctx, s, input)
+	t.inputs.forCluster = true
+	p, err := Read(ctx, s, &t.inputs, source)
+	if err != nil {
+		return nil, err
+	}
+	p.pull = api.PullDefault
+	if t.pull {
+		p.pull = api.PullAll
+	}
+	sub := &p.Submission
 	sub.Directory = sub.Set
 	mayHaveData := strings.Contains(sub.Source, "volume") || strings.Contains(sub.Source, "host_paths")
 	switch {
-	case s.compose != nil:
-		sub.Directory = s.compose.origin.name()
+	case p.compose != nil:
+		sub.Directory = p.compose.origin.name()
 	case sub.Set == "" && isFile(sub.FileName) && mayHaveData: // Asking Git takes time.
 		sub.Directory = originOf(ctx, s, filepath.Dir(sub.FileName)).name()
 	}
 	sub.From = t.from
 	sub.Set = cmp.Or(t.set, sub.Set)
-	return sub, err
+	return p, nil
 }
 
-// repeatFlags reconstructs the flags and the namespace for a suggested command, with a leading space.
-func (t *targetFlags) repeatFlags(s *session) string {
+// Repeat reconstructs the flags, the namespace and the file for a suggested command, with a leading space.
+func (t *targetFlags) Repeat(s *session, p *Project) string {
 	flags := s.repeatNamespace()
 	if parent, name := api.SplitPreview(s.general.namespace); name != "" {
 		flags = " -namespace " + parent + " -preview " + name
@@ -74,7 +90,11 @@ func (t *targetFlags) repeatFlags(s *session) string {
 	if t.set != "" {
 		flags += " -set " + shellQuote(t.set)
 	}
-	return flags
+	flags += t.inputs.repeatFlags(p.Submission)
+	if t.pull {
+		flags += " -pull"
+	}
+	return flags + " " + shellQuote(p.source.path)
 }
 
 // previewNamespace returns the namespace for a preview's name, which may be that of any branch.

@@ -12,10 +12,10 @@ import (
 	"cube/api"
 )
 
-// packArtifacts turns the jobs' local artifacts into images and records them in sub. The caller must close the result,
-// even if there is an error.
-func packArtifacts(ctx context.Context, s *session, sub *api.Submission, files *projectFiles,
-	jobs []*api.Job) (images builtImages, err error) {
+// packArtifacts turns the jobs' local artifacts into images and records them in the submission. The caller must close
+// the result, even if there is an error.
+func (p *Project) packArtifacts(ctx context.Context, jobs []*api.Job) (images builtImages, err error) {
+	s, sub, files := p.s, &p.Submission, &p.inputs.project
 	packed := map[string]api.BuiltImage{} // because tasks often share one program
 	err = eachLocalArtifact(files, jobs, sub, func(j *api.Job, t *api.Task, a api.Artifact, source string) (err error) {
 		inner := mountsInside(a, j, t, sub.Built)
@@ -34,7 +34,7 @@ func packArtifacts(ctx context.Context, s *session, sub *api.Submission, files *
 				return err
 			}
 			b.Digest = image.archive.Digest()
-			s.compose.noteEdits(ctx, s, files.repository(j.Source.FileName), t.Name, a, source, b.Digest)
+			p.compose.noteEdits(ctx, s, files.repository(j.Source.FileName), t.Name, a, source, b.Digest)
 			packed[key] = b
 			images = append(images, image)
 		}

@@ -29,11 +29,11 @@ type builtImage struct {
 
 type builtImages []builtImage
 
-// buildImages runs the file's build blocks with the local Docker engine and records the results in sub. The result has
-// the layers that are missing from the cluster pushTo, which is nil if nothing will be pushed. The caller must close
-// the result, even if there is an error. Local artifacts become images too, but need no Docker.
-func buildImages(ctx context.Context, s *session, sub *api.Submission, files *projectFiles,
-	pushTo api.Cluster) (images builtImages, err error) {
+// buildImages runs the project's build blocks with the local Docker engine and records the results in its submission.
+// The result has the layers that are missing from the cluster pushTo, which is nil if nothing will be pushed. The
+// caller must close the result, even if there is an error. Local artifacts become images too, but need no Docker.
+func (p *Project) buildImages(ctx context.Context, pushTo api.Cluster) (images builtImages, err error) {
+	s, sub, files := p.s, &p.Submission, &p.inputs.project
 	if !slices.ContainsFunc(sub.TaskFiles(), func(f api.SubmittedFile) bool {
 		return strings.Contains(f.Source, "build") || strings.Contains(f.Source, "artifact") ||
 			strings.Contains(f.Source, "seed") || len(f.Files) > 0
@@ -48,11 +48,11 @@ func buildImages(ctx context.Context, s *session, sub *api.Submission, files *pr
 		return nil, err
 	}
 	defer files.noteLeftOut(s)
-	images, err = packSeeds(ctx, s, sub, files, file.Jobs, pushTo != nil)
+	images, err = p.packSeeds(ctx, file.Jobs, pushTo != nil)
 	if err != nil {
 		return images, failed(err, "reading %q", sub.FileName)
 	}
-	artifacts, err := packArtifacts(ctx, s, sub, files, file.Jobs)
+	artifacts, err := p.packArtifacts(ctx, file.Jobs)
 	images = append(images, artifacts...)
 	if err != nil {
 		return images, failed(err, "packing artifacts")
@@ -160,7 +160,7 @@ func buildImage(ctx context.Context, s *session, files *projectFiles, j *api.Job
 		s.logStep(false, "leaving %s out of the build (to include a path, use -allow-read)",
 			brief.List(copied.LeftOut, 3))
 	}
-	warnAboutCopiedSecrets(s, root, j, b, copied)
+	warnAboutCopiedSecrets(s, root, j, b, copied, files.secret)
 	args = slices.Concat(args, secrets, buildOptions(b, copied.Context, copied.Dockerfile))
 	cmd, err := dockerCommand(ctx, s, args...)
 	if err != nil {
@@ -252,7 +252,8 @@ func locatedError(j *api.Job, field *api.FieldError) error {
 
 // push uploads the images. It validates the file with the servers first, to avoid uploading images for a job that would
 // be rejected.
-func (images builtImages) push(ctx context.Context, s *session, cluster api.Cluster, sub api.Submission) error {
+func (p *Project) push(ctx context.Context, cluster api.Cluster, images builtImages) error {
+	s, sub := p.s, p.Submission
 	if len(images) == 0 && sub.From == "" {
 		return nil
 	}
@@ -269,7 +270,7 @@ func (images builtImages) push(ctx context.Context, s *session, cluster api.Clus
 			return err
 		}
 		push := api.ImagePush{Namespace: string(i.namespace), Name: name, ImageManifest: manifest}
-		quiet := s.compose != nil && i.localID == "" && push.Size() < api.MaxBlobChunk // A project has many small ones.
+		quiet := p.compose != nil && i.localID == "" && push.Size() < api.MaxBlobChunk // A project has many small ones.
 		if !quiet {
 			s.logStep(true, "Pushing %s (%s)", title, api.ShortDigest(i.archive.Digest()))
 		}
@@ -286,16 +287,15 @@ func (images builtImages) close() {
 	}
 }
 
-// buildAndPush runs the file's build blocks, uploads the images and records them in sub.
-func buildAndPush(ctx context.Context, s *session, cluster api.Cluster, sub *api.Submission, files *projectFiles,
-	path string) error {
-	images, err := buildImages(ctx, s, sub, files, cluster)
+// buildAndPush runs the project's build blocks, uploads the images and records them in its submission.
+func (p *Project) buildAndPush(ctx context.Context, cluster api.Cluster) error {
+	images, err := p.buildImages(ctx, cluster)
 	defer images.close()
 	if err != nil {
 		return err
 	}
-	if err := images.push(ctx, s, cluster, *sub); err != nil {
-		return failed(err, "running %q", path)
+	if err := p.push(ctx, cluster, images); err != nil {
+		return failed(err, "running %q", p.source.name())
 	}
 	return nil
 }

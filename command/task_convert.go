@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/posener/complete"
@@ -17,19 +18,19 @@ import (
 	"cube/jobspec/convert"
 )
 
-// converter converts another orchestrator's file to a task file.
+// converter writes a task file for a Compose project, a Nomad job or a Dockerfile.
 type converter struct {
 	*session
-	from    string
-	out     string
-	force   bool
-	json    bool
-	coreMHz int
 	variableFlags
+	from    string // formatCompose or formatNomad; "" to go by the file's extension
+	out     string // the file to write; "" for none
+	force   bool   // overwrite that file
+	coreMHz int    // the speed of a core, for Nomad's CPU values
 }
 
 func newTaskConvert(m *Meta) *command {
 	var o converter
+	var asJSON bool
 	return &command{
 		meta: m, name: "task convert", args: "[file]", max: 1, offline: true, readsInput: true,
 		predict: func(*Meta) complete.Predictor {
@@ -60,44 +61,58 @@ $ cube task convert -core-mhz 3200 web.nomad.hcl > web.hcl`,
 			f.IntVar(&o.coreMHz, "core-mhz", convert.DefaultCoreMHz,
 				"Clock speed of one core in `MHz`, used to convert Nomad's CPU values.")
 			o.declare(f)
-			f.BoolVar(&o.json, "json", false, "Print the task file and the findings as JSON.")
+			f.BoolVar(&asJSON, "json", false, "Print the task file and the findings as JSON.")
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
 			o.session = s
 			if o.coreMHz < 1 {
 				return fmt.Errorf("-core-mhz must be positive, got %d", o.coreMHz)
 			}
-			return o.convert(ctx, append(args, ".")[0])
+			result, err := o.convert(ctx, append(args, ".")[0])
+			if err != nil {
+				return err
+			}
+			if asJSON {
+				return printConversionJSON(s, result)
+			}
+			printConversion(s, &o, result)
+			return nil
 		},
 	}
 }
 
-func (o *converter) convert(ctx context.Context, path string) error {
+func printConversion(s *session, o *converter, result *convert.Result) {
+	if o.out == "" {
+		s.print(string(result.HCL))
+	}
+	for _, f := range result.Findings {
+		fmt.Fprintln(s.Stderr, printable(f.String()))
+	}
+	if o.out != "" {
+		fmt.Fprintf(s.Stdout, "Created %s with %s to review. To preview the changes, run: cube task plan%s %s\n",
+			printable(o.out), countOf(len(result.Findings), "finding"), printable(o.allowFlags(result)),
+			printable(o.out))
+	}
+}
+
+// convert converts the Compose project or Nomad job at path, and writes the task file if there is a name for it.
+func (o *converter) convert(ctx context.Context, path string) (*convert.Result, error) {
 	result, err := o.read(ctx, namedFile(path))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if o.out != "" {
 		if err := o.write(namedFile(path).name(), result.HCL); err != nil {
-			return failed(err, "writing %q", o.out)
+			return nil, failed(err, "writing %q", o.out)
 		}
 	}
-	if o.json {
-		return o.printJSON(result)
-	}
-	if o.out == "" {
-		o.print(string(result.HCL))
-	}
-	for _, f := range result.Findings {
-		fmt.Fprintln(o.Stderr, printable(f.String()))
-	}
-	if o.out != "" {
-		o.project.allowed = append(o.project.allowed, result.Outside...)
-		fmt.Fprintf(o.Stdout, "Created %s with %s to review. To preview the changes, run: cube task plan%s %s\n",
-			printable(o.out), countOf(len(result.Findings), "finding"), printable(o.project.repeatFlags()),
-			printable(o.out))
-	}
-	return nil
+	return result, nil
+}
+
+// allowFlags returns the -allow-read flags that the new task file needs, with a leading space.
+func (o *converter) allowFlags(result *convert.Result) string {
+	files := projectFiles{allowed: slices.Concat(o.project.allowed, result.Outside)}
+	return files.repeatFlags()
 }
 
 // sourceDir returns the path from the task file's directory to the source's. Without -o, it assumes that they are the
@@ -208,7 +223,7 @@ func (o *converter) write(source string, contents []byte) error {
 	return replaceFile(o.out, contents)
 }
 
-func (o *converter) printJSON(result *convert.Result) error {
+func printConversionJSON(s *session, result *convert.Result) error {
 	text, err := writeJSON(struct {
 		HCL      string
 		Findings []convert.Finding
@@ -216,6 +231,6 @@ func (o *converter) printJSON(result *convert.Result) error {
 	if err != nil {
 		return failed(err, "writing JSON")
 	}
-	o.print(text + "\n")
+	s.print(text + "\n")
 	return nil
 }

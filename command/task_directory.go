@@ -103,8 +103,7 @@ func prune(ctx context.Context, s *session, cluster api.Cluster, o *runFlags, r 
 			return failed(err, "pruning %q", name)
 		}
 		flags := stopFlags{timeout: o.timeout, verbose: o.verbose}
-		stopped := newStopCondition("", fmt.Sprintf("job %q", name))
-		if err := waitForStop(ctx, s, cluster, flags, eval, name, stopped); err != nil {
+		if err := waitForJobStop(ctx, s, cluster, flags, eval.ID, name); err != nil {
 			return err
 		}
 	}

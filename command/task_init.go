@@ -18,11 +18,11 @@ import (
 	"cube/jobspec/convert"
 )
 
-// The names of the files that `cube task init` creates by default.
-const (
-	projectFile = "cube.hcl"
-	exampleFile = "web.hcl"
-)
+// exampleFile is the file that `cube task init` creates in a directory without a Dockerfile.
+const exampleFile = "web.hcl"
+
+// projectFile is the task file that commands read by default.
+const projectFile = "cube.hcl"
 
 func newTaskInit(m *Meta) *command {
 	var o converter
@@ -104,13 +104,11 @@ func (o *converter) initProject(ctx context.Context, dockerfile string) error {
 	if err := extendIgnoreFiles(ctx, o.session, jobs); err != nil {
 		return err
 	}
-	o.project.allowed = append(o.project.allowed, result.Outside...)
-	o.printNextSteps(jobs)
+	o.printNextSteps(jobs, o.allowFlags(result))
 	return nil
 }
 
-func (o *converter) printNextSteps(jobs []*api.Job) {
-	arguments := o.project.repeatFlags()
+func (o *converter) printNextSteps(jobs []*api.Job, arguments string) {
 	if o.out != projectFile {
 		arguments += " " + shellQuote(o.out)
 	}

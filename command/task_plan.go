@@ -16,10 +16,8 @@ const (
 )
 
 func newTaskPlan(m *Meta) *command {
-	variables := variableFlags{forCluster: true}
+	var flags targetFlags
 	var read readFlags
-	var pull bool
-	var target targetFlags
 	return &command{
 		meta: m, name: "task plan", args: "[file]", max: 1, predict: predictTaskFiles, readsInput: true,
 		errorCode:  exitPlanError,
@@ -36,9 +34,7 @@ The last line is a command that runs the file only if nothing has changed since 
 Exit codes: 0 if there are no changes, 1 if there are, 255 on error.`,
 		example: "$ cube task plan web.hcl",
 		flags: func(f *flag.FlagSet) {
-			variables.declare(f)
-			pullVar(f, &pull)
-			target.declare(f)
+			flags.declare(f)
 			read.declareData(f)
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
@@ -49,7 +45,7 @@ Exit codes: 0 if there are no changes, 1 if there are, 255 on error.`,
 			if err != nil {
 				return err
 			}
-			submission, err := target.submission(ctx, s, &variables, input)
+			project, err := flags.Read(ctx, s, input)
 			if err != nil {
 				return err
 			}
@@ -57,24 +53,9 @@ Exit codes: 0 if there are no changes, 1 if there are, 255 on error.`,
 			if err != nil {
 				return err
 			}
-			if err := s.compose.checkJobs(ctx, s, cluster, submission); err != nil {
-				return err
-			}
-			if err := s.compose.checkData(ctx, s, cluster, submission); err != nil {
-				fmt.Fprintf(s.Stderr, "Warning: %s\n", printableLines(err.Error()))
-			}
-			submission.Pull = pullPolicy(pull)
-			images, err := buildImages(ctx, s, &submission, &variables.project, nil)
-			images.close()
+			forecast, err := project.Plan(ctx, cluster)
 			if err != nil {
 				return err
-			}
-			forecast, err := cluster.PlanJobs(ctx, submission)
-			if err != nil {
-				return failed(err, "planning %q", input.name())
-			}
-			if err := s.compose.checkKept(ctx, cluster, submission); err != nil {
-				return failed(err, "planning %q", input.name())
 			}
 			s.printWarnings(forecast.Warnings)
 			done, err := read.emit(s, forecast)
@@ -82,11 +63,7 @@ Exit codes: 0 if there are no changes, 1 if there are, 255 on error.`,
 				return err
 			}
 			if !done {
-				flags := target.repeatFlags(s) + variables.repeatFlags(submission)
-				if pull {
-					flags += " -pull"
-				}
-				printForecast(s, forecast, flags+" "+shellQuote(input.path))
+				printForecast(s, forecast, flags.Repeat(s, project))
 			}
 			if forecast.Changes() || len(forecast.Orphans) > 0 {
 				return exitCode(exitChanges)

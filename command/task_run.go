@@ -10,11 +10,10 @@ import (
 )
 
 func newTaskRun(m *Meta) *command {
-	o := runFlags{showAddresses: true, variables: variableFlags{forCluster: true}}
-	var pull bool
-	var target targetFlags
+	o := runFlags{showAddresses: true}
+	var flags targetFlags
+	var terms Terms
 	var prunes bool
-	var acceptPublic, acceptHostAccess []string
 	return &command{
 		meta: m, name: "task run", args: "[file]", max: 1, predict: predictTaskFiles, readsInput: true,
 		mayLoseData: true,
@@ -44,11 +43,9 @@ $ cube task run -namespace review -preview 42
 $ cube task run -prune deploy/
 $ cube task run -var version=1.28 web.hcl`,
 		flags: func(f *flag.FlagSet) {
-			o.variables.declare(f)
-			pullVar(f, &pull)
-			acceptPublicVar(f, &acceptPublic)
-			acceptHostAccessVar(f, &acceptHostAccess)
-			target.declare(f)
+			flags.declare(f)
+			acceptPublicVar(f, &terms.AcceptPublic)
+			acceptHostAccessVar(f, &terms.AcceptHostAccess)
 			f.BoolVar(&prunes, "prune", false, "Stop the jobs that the directory no longer has, once the rest is healthy. Their data stays.")
 			o.declareFollow(f)
 		},
@@ -60,7 +57,7 @@ $ cube task run -var version=1.28 web.hcl`,
 			if prunes && (o.detach || !input.isTaskDirectory()) {
 				return errors.New("-prune needs a directory of task files, and cannot be combined with -detach")
 			}
-			submission, err := target.submission(ctx, s, &o.variables, input)
+			project, err := flags.Read(ctx, s, input)
 			if err != nil {
 				return err
 			}
@@ -68,31 +65,15 @@ $ cube task run -var version=1.28 web.hcl`,
 			if err != nil {
 				return err
 			}
-			if err := s.compose.checkJobs(ctx, s, cluster, submission); err != nil {
-				return err
-			}
-			if err := s.compose.checkData(ctx, s, cluster, submission); err != nil {
-				return failed(err, "running %q", input.name())
-			}
-			submission.Commit = currentCommit(ctx, s, submission.FileName)
-			submission.Pull = pullPolicy(pull)
-			if err := buildAndPush(ctx, s, cluster, &submission, &o.variables.project, input.name()); err != nil {
-				return err
-			}
-			submission.CheckIndex = o.check.index
-			submission.AcceptPublic = acceptPublic
-			submission.AcceptHostAccess = acceptHostAccess
-			if err := s.compose.checkKept(ctx, cluster, submission); err != nil {
-				return failed(err, "running %q", input.name())
-			}
-			registered, err := submitJobs(ctx, s, cluster, submission, target.from)
+			terms.CheckIndex = o.check.index
+			registered, err := project.Submit(ctx, cluster, terms)
 			if err != nil {
-				return failed(err, "running %q", input.name())
+				return err
 			}
 			if err := followRun(ctx, s, cluster, &o, registered, prunes); err != nil || o.detach {
 				return err
 			}
-			return checkSeedsArrived(ctx, s, cluster, submission)
+			return project.checkSeedsArrived(ctx, cluster)
 		},
 	}
 }
@@ -136,31 +117,4 @@ func printRerunHints(ctx context.Context, s *session, cluster api.Cluster, r *ap
 				rerunHint(s.hintName(j.Name)))
 		}
 	}
-}
-
-func pullVar(f *flag.FlagSet, pull *bool) {
-	f.BoolVar(pull, "pull", false, "Follow moved image tags even for tasks that have data, such as databases, and refresh the base images of builds. Fail if a registry doesn't answer.")
-}
-
-func pullPolicy(pull bool) api.PullPolicy {
-	if pull {
-		return api.PullAll
-	}
-	return api.PullDefault
-}
-
-// submitJobs catches Ctrl-C, which would otherwise end the process without saying that the jobs may start anyway. from
-// is the value of -from.
-func submitJobs(ctx context.Context, s *session, cluster api.Cluster, sub api.Submission,
-	from string) (*api.Registered, error) {
-	ctx, stop := s.Interrupt(ctx)
-	defer stop()
-	return write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Registered, error) {
-		activity := "submitting; a node may have to pull the images first"
-		if from != "" {
-			activity = "copying the images from " + from
-		}
-		defer s.showWork(ctx, activity)()
-		return cluster.RegisterJobs(ctx, sub, w)
-	})
 }

@@ -19,10 +19,10 @@ import (
 	"cube/internal/lib/seed"
 )
 
-// packSeeds turns the seeds that have changed into images, and records all seeds in sub. copies is false for a dry run.
-// The caller must close the result, even if there is an error.
-func packSeeds(ctx context.Context, s *session, sub *api.Submission, files *projectFiles, jobs []*api.Job,
-	copies bool) (images builtImages, err error) {
+// packSeeds turns the seeds that have changed into images, and records all seeds in the submission. copies is false for
+// a dry run. The caller must close the result, even if there is an error.
+func (pr *Project) packSeeds(ctx context.Context, jobs []*api.Job, copies bool) (images builtImages, err error) {
+	s, sub, files := pr.s, &pr.Submission, &pr.inputs.project
 	if !slices.ContainsFunc(jobs, func(j *api.Job) bool { return len(j.SeededVolumes()) > 0 }) {
 		return nil, nil
 	}
@@ -40,8 +40,8 @@ func packSeeds(ctx context.Context, s *session, sub *api.Submission, files *proj
 			if source := path.Clean(r.Seed.Source); filepath.IsLocal(source) && source != "." {
 				r.Seed = &api.Seed{Source: "./" + source} // In advice, a bare name would mean a Docker volume.
 			}
-			p := seedPacker{s: s, job: j, request: r, root: files.repository(j.Source.FileName), copies: copies,
-				built: api.BuiltImage{Job: j.Name, Seed: r.AsDeclared()}}
+			p := seedPacker{s: s, project: pr, job: j, request: r, root: files.repository(j.Source.FileName),
+				copies: copies, built: api.BuiltImage{Job: j.Name, Seed: r.AsDeclared()}}
 			for _, status := range statuses {
 				if status.Job == j.Name && status.Source == p.built.Seed {
 					p.status = status
@@ -76,14 +76,14 @@ func askAboutSeeds(ctx context.Context, cluster api.Cluster, sub api.Submission)
 }
 
 // checkSeedsArrived follows a deployment. A program may have changed its volume for the first time when it stopped.
-func checkSeedsArrived(ctx context.Context, s *session, cluster api.Cluster, sub api.Submission) error {
-	if len(s.reseeded) == 0 {
+func (p *Project) checkSeedsArrived(ctx context.Context, cluster api.Cluster) error {
+	if len(p.reseeded) == 0 {
 		return nil
 	}
-	statuses, err := askAboutSeeds(ctx, cluster, sub)
+	statuses, err := askAboutSeeds(ctx, cluster, p.Submission)
 	for _, status := range statuses {
 		switch {
-		case !slices.Contains(s.reseeded, status.Volume):
+		case !slices.Contains(p.reseeded, status.Volume):
 		case status.Error != "":
 			return errors.New(status.Error)
 		case status.Missed, status.Unseeded && status.Changed:
@@ -96,6 +96,7 @@ func checkSeedsArrived(ctx context.Context, s *session, cluster api.Cluster, sub
 // seedPacker decides what one volume gets from this computer.
 type seedPacker struct {
 	s       *session
+	project *Project
 	job     *api.Job
 	request api.VolumeRequest
 	root    *project.Root
@@ -165,11 +166,11 @@ func (p *seedPacker) replace(ctx context.Context, source string, local *project.
 	case !local.HasFiles():
 		p.s.logStep(false, "%s is missing or empty, so volume %s starts empty", p.request.Seed.Source, p.built.Seed)
 	case base.Entries != nil && len(edits)+len(missing) > 0:
-		p.s.reseeded = append(p.s.reseeded, p.status.Volume)
+		p.project.reseeded = append(p.project.reseeded, p.status.Volume)
 		p.s.logStep(false, "%s replaces the files of volume %s, with edits to %s", p.request.Seed.Source, p.built.Seed,
 			brief.List(append(edits, missing...), 5))
 	case p.status.Unseeded:
-		p.s.reseeded = append(p.s.reseeded, p.status.Volume)
+		p.project.reseeded = append(p.project.reseeded, p.status.Volume)
 	}
 	p.built.File = local.File
 	return p.packAs(ctx, local, api.SeedReplaces)
@@ -244,8 +245,8 @@ func (p *seedPacker) keepsRunning(t *api.Task) bool {
 // matters reports whether an edit to a file is meant for a program. One to the project's own definition is not.
 func (p *seedPacker) matters(name string) bool {
 	definition := []string{p.job.Source.FileName}
-	if p.s.compose != nil {
-		definition = p.s.compose.project.Files
+	if p.project.compose != nil {
+		definition = p.project.compose.project.Files
 	}
 	file := physicalPath(resolvePath(filepath.Dir(p.job.Source.FileName), path.Join(p.request.Seed.Source, name)))
 	task, _ := p.seenBy(name)
@@ -264,7 +265,7 @@ func (p *seedPacker) waysToEdit(local *project.Seed, base seed.Listing, name str
 		file = strings.TrimSuffix(file, "/") + "/" + name
 	}
 	mount := fmt.Sprintf("an artifact with source = %q and destination = %q", file, at)
-	if p.s.compose != nil {
+	if p.project.compose != nil {
 		mount = file + ":" + at + ":ro"
 	}
 	return fmt.Sprintf("  If only you write the file, mount it on its own wherever it is used. For %s, that is %s\n  Unless it is a database, copy it, and then go on as below: %s\n",

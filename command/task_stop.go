@@ -80,7 +80,7 @@ some instances did not stop in time.` + inProjectHelp +
 				fmt.Fprintln(s.Stdout, eval.ID)
 				return nil
 			}
-			return waitForStop(ctx, s, cluster, o, eval, name, newStopCondition("", fmt.Sprintf("job %q", name)))
+			return waitForJobStop(ctx, s, cluster, o, eval.ID, name)
 		},
 	}
 }
@@ -107,28 +107,43 @@ func stopTask(ctx context.Context, s *session, cluster api.Cluster, o stopFlags,
 		printEvaluations(s, r)
 		return nil
 	}
-	stopped := newStopCondition("", fmt.Sprintf("task %q", name))
+	return waitForTaskStop(ctx, s, cluster, o, r.Jobs[0].Evaluation, job, task)
+}
+
+// waitForJobStop waits until all instances of a job have stopped, then purges the job if requested. eval is the ID of
+// the stop's evaluation, or "" if the job was already stopped.
+func waitForJobStop(ctx context.Context, s *session, cluster api.Cluster, o stopFlags, eval, job string) error {
+	return waitForStop(ctx, s, cluster, o, eval, job, newStopCondition("", fmt.Sprintf("job %q", job)))
+}
+
+// waitForTaskStop waits until a task that was scaled to 0 has stopped.
+func waitForTaskStop(ctx context.Context, s *session, cluster api.Cluster, o stopFlags, eval, job, task string) error {
+	stopped := newStopCondition("", fmt.Sprintf("task %q", job+"/"+task))
 	stopped.task = task
-	eval := &api.EvaluationView{}
-	eval.ID = r.Jobs[0].Evaluation
 	return waitForStop(ctx, s, cluster, o, eval, job, stopped)
 }
 
+// waitForAllocationStop waits until an allocation has stopped.
+func waitForAllocationStop(ctx context.Context, s *session, cluster api.Cluster, o stopFlags, eval string,
+	a *api.Allocation) error {
+	return waitForStop(ctx, s, cluster, o, eval, a.Job, newStopCondition(a.ID, "instance "+printable(a.Name)))
+}
+
 // waitForStop waits until the condition is met, then purges the job if requested.
-func waitForStop(ctx context.Context, s *session, cluster api.Cluster, o stopFlags, eval *api.EvaluationView,
-	job string, c *stopCondition) error {
+func waitForStop(ctx context.Context, s *session, cluster api.Cluster, o stopFlags, eval, job string,
+	c *stopCondition) error {
 	ctx, stop := s.Interrupt(ctx)
 	defer stop()
 	m := newMonitor(s, cluster, o.timeout, o.verbose)
-	if eval.ID != "" { // There is no evaluation if the job was already stopped.
-		m.screen.log(true, "Stopping "+c.name+evaluationNote(eval.ID, o.verbose))
+	if eval != "" { // There is no evaluation if the job was already stopped.
+		m.screen.log(true, "Stopping "+c.name+evaluationNote(eval, o.verbose))
 	}
 	r := m.wait(ctx, map[string]condition{job: c}, nil)
 	err := m.report(r, fmt.Sprintf("Detached. To check the job, run 'cube task status %s'", m.hintName(job)))
 	if err != nil || r.detached {
 		return err
 	}
-	if eval.ID != "" && c.status != nil && c.status.Job.Stopped && slices.ContainsFunc(c.status.Job.Tasks, hasBackups) {
+	if eval != "" && c.status != nil && c.status.Job.Stopped && slices.ContainsFunc(c.status.Job.Tasks, hasBackups) {
 		m.screen.log(false, "Cube now makes a last backup. Before you switch off a machine, see 'cube volume list'")
 	}
 	if !o.purge {

@@ -34,11 +34,11 @@ prints the jobs in the file with defaults filled in.`,
 			if err != nil {
 				return err
 			}
-			submission, err := variables.submission(ctx, s, input)
+			project, err := Read(ctx, s, &variables, input)
 			if err != nil {
 				return err
 			}
-			file, err := jobspec.ParseSubmission(submission)
+			file, err := jobspec.ParseSubmission(project.Submission)
 			if err != nil {
 				return failed(err, "validating %q", input.name())
 			}
@@ -55,7 +55,7 @@ prints the jobs in the file with defaults filled in.`,
 			if done, err := read.emit(s, shown); done {
 				return err
 			}
-			for _, f := range submission.TaskFiles() {
+			for _, f := range project.Submission.TaskFiles() {
 				fmt.Fprintf(s.Stdout, "%s is valid\n", printable(f.FileName))
 			}
 			for _, j := range file.Jobs {

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -11,7 +10,6 @@ import (
 	"unicode/utf8"
 
 	"cube/api"
-	"cube/command/compose"
 	"cube/jobspec"
 )
 
@@ -35,28 +33,6 @@ func (v *variableFlags) declare(f *flag.FlagSet) {
 		"Read variables from a `file`, one name = value per line. Can be repeated. The last value wins.")
 	f.Var(&v.profiles, "profile", "Also run the services of the Compose profile with this `name`. Can be repeated.")
 	v.project.declare(f)
-}
-
-// submission reads a task file, a directory of them or a Compose project, with the files that it names and its
-// variables.
-func (v *variableFlags) submission(ctx context.Context, s *session, file sourceFile) (sub api.Submission, err error) {
-	v.project.startAt(ctx, s, file)
-	defer v.project.noteLeftOut(s)
-	switch {
-	case file.isCompose():
-		sub, err = v.composeSubmission(ctx, s, file)
-	case file.isTaskDirectory():
-		return v.directorySubmission(ctx, s, file.path)
-	default:
-		if other := compose.Find("."); other != "" && !file.named {
-			fmt.Fprintf(s.Stderr, "Using %s. For %s, add a dot to the command\n", printable(file.path), other)
-		}
-		sub, err = v.taskFileSubmission(s, file)
-	}
-	if err == nil {
-		err = v.complete(s, &sub, file.name())
-	}
-	return sub, err
 }
 
 // complete adds the namespace, and the files that the named task file refers to.

@@ -102,3 +102,15 @@ func (s *session) explainShared(ctx context.Context, name string, failure error)
 	}
 	return failure
 }
+
+// explainSharedOnError passes the errors of a command whose first argument is a volume through explainShared.
+func explainSharedOnError(c *command) {
+	run := c.run
+	c.run = func(ctx context.Context, s *session, args []string) error {
+		err := run(ctx, s, args)
+		if err == nil || len(args) == 0 {
+			return err
+		}
+		return s.explainShared(ctx, args[0], err)
+	}
+}

@@ -72,12 +72,8 @@ func importTarget(ctx context.Context, s *session, cluster api.Cluster, arg stri
 	return asked.Name, err
 }
 
-const (
-	// importReportEvery is the time between two lines about the progress of an upload.
-	importReportEvery = 5 * time.Second
-	// cleanUpTimeout limits what a command still does after Ctrl-C.
-	cleanUpTimeout = 30 * time.Second
-)
+// importReportEvery is the time between two lines about the progress of an upload.
+const importReportEvery = 5 * time.Second
 
 // volumeImport is one run of 'cube volume import'.
 type volumeImport struct {

@@ -91,7 +91,7 @@ func moveVolumes(ctx context.Context, s *session, cluster api.Cluster, o *volume
 			return failed(err, "moving volume %q", names[0])
 		}
 	}
-	m := o.read.monitor(s, cluster)
+	m := newMonitorFor(s, cluster, &o.read)
 	var moves []*api.VolumeMove
 	for _, name := range names {
 		move, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.VolumeMove, error) {

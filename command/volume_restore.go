@@ -88,7 +88,7 @@ func (o *volumeRestoreFlags) restore(ctx context.Context, s *session, c api.Clus
 // follow shows the progress and the result of a restore.
 func (o *restoreWaitFlags) follow(ctx context.Context, s *session, c api.Cluster, move *api.VolumeMove,
 	from string) error {
-	m := o.read.monitor(s, c)
+	m := newMonitorFor(s, c, &o.read)
 	m.screen.log(true, printable(fmt.Sprintf("Restoring volume %s to %s from %s", move.Volume.Name, move.ToName, from)))
 	defer s.printWarnings(move.Warnings)
 	if !o.detach {

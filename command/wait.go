@@ -13,8 +13,6 @@ import (
 )
 
 const (
-	// defaultTimeout is how long to wait by default for a job that makes no progress.
-	defaultTimeout = 5 * time.Minute
 	// watchWait is the maximum duration of a blocking query. It bounds the time needed to detect a dead agent.
 	watchWait = time.Minute
 	// retryPause is the time between retries.
@@ -280,3 +278,6 @@ func metOutcome(format string, args ...any) outcome {
 func unmetOutcome(summary string, reasons ...string) outcome {
 	return outcome{state: unmet, summary: summary, reasons: reasons}
 }
+
+// log prints a line that stays on the screen. If heading is true, the line starts a new section.
+func (m *monitor) log(heading bool, text string) { m.screen.log(heading, text) }

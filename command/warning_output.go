@@ -10,7 +10,7 @@ import (
 
 func (s *session) printWarnings(warnings []api.Problem) {
 	for _, w := range warnings {
-		fmt.Fprintf(s.Stderr, "Warning: %s\n", printable(s.compose.relocate(w.Line())))
+		fmt.Fprintf(s.Stderr, "Warning: %s\n", printable(s.relocate(w.Line())))
 	}
 }
 

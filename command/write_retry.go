@@ -46,3 +46,6 @@ func serversAway(err error, _ int) bool { return rest.Retryable(err, true) }
 func shouldRetryWrite(err error, try int) bool { return rest.Retryable(err, try > 0) }
 
 func newRequestID() string { return rand.Text() }
+
+// cleanUpTimeout limits what a command still does after Ctrl-C.
+const cleanUpTimeout = 30 * time.Second
