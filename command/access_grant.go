@@ -40,7 +40,7 @@ $ cube access grant work:groups=dev developer -namespace shop`,
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
 			r.Who, r.Role = args[0], api.AccessRole(args[1])
-			r.Namespace = s.roleNamespace(r.Namespace)
+			r.Namespace = roleNamespace(s, r.Namespace)
 			if err := read.check(); err != nil {
 				return err
 			}
@@ -57,7 +57,7 @@ $ cube access grant work:groups=dev developer -namespace shop`,
 			if err != nil {
 				return failed(err, "granting the role")
 			}
-			s.noteLockOut(ctx, cluster, r.Role, r.Namespace)
+			noteLockOut(ctx, s, cluster, r.Role, r.Namespace)
 			if done, err := read.emit(s, g); done {
 				return err
 			}
@@ -72,7 +72,7 @@ const roleNamespaceUsage = "Limit the role to this `namespace`. Default: the " +
 
 // roleNamespace returns the namespace for a new role. Revocations don't call this function, because a stray
 // CUBE_NAMESPACE could cause them to miss a role.
-func (s *session) roleNamespace(flagValue string) string {
+func roleNamespace(s *session, flagValue string) string {
 	return cmp.Or(flagValue, s.Getenv(namespaceVariable))
 }
 

@@ -35,27 +35,27 @@ With -browser, prints a code for the web UI's sign-in page instead, so that the 
 			func(ctx context.Context, s *session, c api.Cluster, args []string) (*api.IssuedToken, error) {
 				request.Name = args[0]
 				if request.Role != "" {
-					request.Namespace = s.roleNamespace(request.Namespace)
+					request.Namespace = roleNamespace(s, request.Namespace)
 				}
 				t, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.IssuedToken, error) {
 					return c.InviteUser(ctx, request, w)
 				})
 				if err == nil {
-					s.noteLockOut(ctx, c, request.Role, request.Namespace)
+					noteLockOut(ctx, s, c, request.Role, request.Namespace)
 				}
 				return t, err
 			},
 			func(s *session, f format, t *api.IssuedToken) {
 				printEarlierTokens(s, f, t)
 				if t.Kind == api.TokenCode {
-					s.printCode(fmt.Sprintf("Created a code for %s (%s)", printable(t.Name), tokenRoles(t.Token)), t)
+					printCode(s, fmt.Sprintf("Created a code for %s (%s)", printable(t.Name), tokenRoles(t.Token)), t)
 					return
 				}
 				fmt.Fprintf(s.Stderr, "Invited %s (%s). This command can be used once and expires in %s:\n",
 					printable(t.Name), tokenRoles(t.Token), duration(t.Expires.Sub(t.CreatedAt)))
 				server := strings.TrimSuffix(printable(t.Address), ":5556")
 				fmt.Fprintf(s.Stdout, "cube login %s %s\n", shellQuote(server), printable(t.Secret))
-				s.noteIfPrivate(t.Address)
+				noteIfPrivate(s, t.Address)
 			}),
 	}
 }
@@ -70,7 +70,7 @@ func printEarlierTokens(s *session, f format, t *api.IssuedToken) {
 }
 
 // noteIfPrivate follows a command that names a server. Behind NAT, a single server doesn't know its public address.
-func (s *session) noteIfPrivate(server string) {
+func noteIfPrivate(s *session, server string) {
 	if at, _ := netip.ParseAddrPort(server); at.Addr().IsPrivate() {
 		fmt.Fprintf(s.Stderr, "From another network, replace %s with the server's public address\n", at.Addr())
 	}

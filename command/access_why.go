@@ -7,9 +7,6 @@ import (
 	"cube/api"
 )
 
-// exitNo is the exit code used when a check runs successfully and the answer is "no".
-const exitNo = 2
-
 func newAccessWhy(m *Meta) *command {
 	var read readFlags
 	var q api.AccessQuery

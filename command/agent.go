@@ -21,7 +21,7 @@ import (
 )
 
 // addAgentCommands enables the commands that depend on package agent, which only builds on Linux.
-func (m *Meta) addAgentCommands() {
+func addAgentCommands(m *Meta) {
 	m.Agent = newAgentCommand
 	m.Supervise = newSuperviseCommand
 	m.Edge = newEdgeCommand
@@ -60,7 +60,7 @@ $ cube agent -check -config /etc/cube`,
 				return failed(err, "reading the configuration")
 			}
 			if f.check {
-				return s.checkAgentConfig(cfg)
+				return checkAgentConfig(s, cfg)
 			}
 			cfg.NotifySocket = s.Getenv("NOTIFY_SOCKET")
 			cfg.Announce = func(message string) { fmt.Fprintln(s.Stdout, "==> "+message) }
@@ -89,7 +89,7 @@ $ cube agent -check -config /etc/cube`,
 			if err != nil {
 				return failed(err, "starting the agent")
 			}
-			s.banner(a)
+			banner(s, a)
 			ctx, stop := s.Interrupt(ctx)
 			defer stop()
 			silence := context.AfterFunc(ctx, func() {
@@ -98,7 +98,7 @@ $ cube agent -check -config /etc/cube`,
 			})
 			defer silence()
 			defer trimHeap(ctx)()
-			return s.runAgent(ctx, a, cfg, log, hangups)
+			return runAgent(ctx, s, a, cfg, log, hangups)
 		},
 	}
 }
@@ -116,7 +116,7 @@ func ensureHome() {
 
 // runAgent runs the agent until ctx is done, and replaces it whenever the machine's address changes. A machine that
 // turns out to be a copy waits in between.
-func (s *session) runAgent(ctx context.Context, a *agent.Agent, cfg config.Config, log io.Writer,
+func runAgent(ctx context.Context, s *session, a *agent.Agent, cfg config.Config, log io.Writer,
 	hangups <-chan os.Signal) error {
 	for {
 		stopReloading := reloadOnSignal(ctx, a, hangups)
@@ -141,7 +141,7 @@ func (s *session) runAgent(ctx context.Context, a *agent.Agent, cfg config.Confi
 		if err != nil {
 			return failed(err, "restarting the agent")
 		}
-		s.banner(a)
+		banner(s, a)
 	}
 }
 
@@ -185,7 +185,7 @@ func reloadOnSignal(ctx context.Context, a *agent.Agent, signals <-chan os.Signa
 	}
 }
 
-func (s *session) checkAgentConfig(cfg config.Config) error {
+func checkAgentConfig(s *session, cfg config.Config) error {
 	if err := cfg.Check(); err != nil {
 		return failed(err, "checking the configuration")
 	}
@@ -210,7 +210,7 @@ func stopMessage(cfg config.Config) string {
 }
 
 // banner prints a summary of the agent's configuration before logging starts.
-func (s *session) banner(a *agent.Agent) {
+func banner(s *session, a *agent.Agent) {
 	fmt.Fprintln(s.Stdout, "==> Cube agent")
 	for _, f := range a.StartupInfo() {
 		fmt.Fprintf(s.Stdout, "    %10s: %s\n", f.Key, f.Value)

@@ -56,7 +56,7 @@ configuration changes nothing.`,
 			}
 			printed, err := format.emit(s, result)
 			if !printed {
-				s.printReloadResult(result)
+				printReloadResult(s, result)
 			}
 			if err == nil && len(result.NeedsRestart) > 0 {
 				return exitCode(exitNeedsRestart)
@@ -66,7 +66,7 @@ configuration changes nothing.`,
 	}
 }
 
-func (s *session) printReloadResult(r rest.ReloadResult) {
+func printReloadResult(s *session, r rest.ReloadResult) {
 	unchanged := len(r.Reloaded)+len(r.NeedsRestart) == 0
 	switch {
 	case unchanged && r.NoFiles:

@@ -9,7 +9,7 @@ import (
 )
 
 // addAgentCommands replaces the Linux-only commands with stubs that return a descriptive error.
-func (m *Meta) addAgentCommands() {
+func addAgentCommands(m *Meta) {
 	m.Agent = func(m *Meta) runner { return unsupportedAgent{m} }
 	m.Recover = func(string) (string, error) {
 		return "", errors.New("servers only run on Linux. Run this command on the server's machine")
@@ -22,13 +22,13 @@ func (m *Meta) addAgentCommands() {
 // unsupportedAgent is a stub for 'cube agent'. It ignores all flags so that users don't get an unknown flag error.
 type unsupportedAgent struct{ meta *Meta }
 
-func (unsupportedAgent) Synopsis() string { return "Run a server, a client or both (Linux only)" }
+func (unsupportedAgent) Summary() string { return "Run a server, a client or both (Linux only)" }
 
 func (unsupportedAgent) Help() string {
 	return "Agents only run on Linux. Start one on a Linux machine or VM, and connect to it with 'cube login'."
 }
 
-func (a unsupportedAgent) Run([]string) int {
+func (a unsupportedAgent) Execute([]string) int {
 	fmt.Fprintln(a.meta.Stderr, "Error: "+a.Help())
 	return exitError
 }

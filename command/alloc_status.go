@@ -37,7 +37,7 @@ $ cube alloc status 3afe8858`,
 			if len(args) == 0 {
 				return listAllocations(ctx, s, cluster, &read)
 			}
-			awaitUsage := s.readUsageAsync(ctx, cluster, api.UsageQuery{Allocations: args, Stale: read.stale})
+			awaitUsage := readUsageAsync(ctx, s, cluster, api.UsageQuery{Allocations: args, Stale: read.stale})
 			a, err := query(ctx, s, &read,
 				func(ctx context.Context, q api.Query) (*api.Allocation, api.ReadMeta, error) {
 					return cluster.Allocation(ctx, args[0], q)
@@ -45,7 +45,7 @@ $ cube alloc status 3afe8858`,
 			if err != nil {
 				return failed(err, "reading allocation %q", args[0])
 			}
-			report := &allocationReport{Allocation: a, Others: s.otherAllocations(ctx, cluster, &read, a)}
+			report := &allocationReport{Allocation: a, Others: otherAllocations(ctx, s, cluster, &read, a)}
 			used := awaitUsage()
 			if used.UsageReport != nil && len(used.Instances) == 1 {
 				report.Usage = &used.Instances[0]
@@ -90,7 +90,7 @@ type allocationReport struct {
 }
 
 // otherAllocations returns the other allocations in the given allocation's slot.
-func (s *session) otherAllocations(ctx context.Context, cluster api.Cluster, read *readFlags,
+func otherAllocations(ctx context.Context, s *session, cluster api.Cluster, read *readFlags,
 	a *api.Allocation) []*api.Allocation {
 	all, _, err := cluster.JobAllocations(ctx, a.Job, api.Query{Stale: read.stale})
 	s.warnIfUnknown("the slot's other instances", err)
@@ -195,15 +195,4 @@ func optionalID(f format, id string) string {
 		return ""
 	}
 	return f.id(id)
-}
-
-// lastExit describes the instance's last exit, such as "exit code 139 (SIGSEGV)". It does not mention the memory limit
-// after an OOM kill. The allocation's reserved memory includes its sidecars, so it may differ from the limit that was
-// exceeded.
-func lastExit(a *api.Allocation) string {
-	text := api.ExitText(*a.ExitCode, a.Signal)
-	if a.OOM {
-		text += ", out of memory"
-	}
-	return text
 }

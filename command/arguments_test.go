@@ -44,7 +44,7 @@ func printsJSONAndTemplates(u user) {
 }
 
 func completesNamesAndIDs(u user) {
-	web, commands := u.job("web").Allocations[0], u.meta.commands()
+	web, commands := u.job("web").Allocations[0], allCommands(u.meta)
 	for _, c := range []struct{ command, flag, typed, want string }{
 		{"task status", "", "w", "web"}, {"stop", "", "sh", "shop"}, {"node status", "", web.NodeID[:4], web.NodeID},
 		{"node eligibility", "", "", "n1"}, {"node drain", "", "", "n1"},

@@ -76,7 +76,7 @@ func (u user) comesToShow(text string, args ...string) {
 	u.t.Helper()
 	u.c.Eventually(text, 5*time.Minute, func(context.Context) error {
 		u.fresh()
-		u.meta.Run(args)
+		Run(u.meta, args)
 		if !strings.Contains(u.stdout.String(), text) {
 			time.Sleep(time.Second)
 			return fmt.Errorf("got:\n%s%s", &u.stdout, &u.stderr)

@@ -8,7 +8,6 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
-	"cube/api/wording"
 )
 
 func newClusterStatus(m *Meta) *command {
@@ -112,52 +111,6 @@ func printServers(s *session, f format, c *api.ClusterStatus) {
 			behind, server.Version)
 	}
 	s.printTable(f, t)
-}
-
-func printProblems(s *session, problems []api.Problem, more int) {
-	if len(problems) == 0 {
-		return
-	}
-	s.section("Problems")
-	for _, p := range problems {
-		printProblem(s, &p)
-	}
-	if more > 0 {
-		s.print("and " + countOf(more, "more problem") + ". To see all, run 'cube operator doctor -verbose'\n")
-	}
-}
-
-func printProblem(s *session, p *api.Problem) {
-	paint := yellow
-	if p.Severity == api.SeverityError {
-		paint = red
-	}
-	var notes []string
-	if p.Planned {
-		notes = append(notes, "planned")
-	}
-	if !p.Since.IsZero() {
-		notes = append(notes, "began "+format{now: s.Now()}.ago(p.Since))
-	}
-	s.print(s.style.paint(paint, printable(p.Headline())))
-	if len(notes) > 0 {
-		s.print(s.style.paint(faint, " ("+strings.Join(notes, ", ")+")"))
-	}
-	s.print("\n")
-	for _, line := range []string{p.Impact, p.Reason, p.Hint} {
-		if line != "" {
-			s.print("  " + printable(line) + "\n")
-		}
-	}
-	if len(p.Consequences) > 0 {
-		s.print("  Consequences:\n")
-	}
-	for _, c := range p.Consequences {
-		s.print("  - " + printable(wording.Consequence(&c)) + "\n")
-	}
-	if p.MoreConsequences > 0 {
-		s.print(fmt.Sprintf("  - and %d more\n", p.MoreConsequences))
-	}
 }
 
 // serversLine formats the number of healthy voters and the cluster's failure tolerance.

@@ -14,12 +14,12 @@ import (
 
 // runner is implemented by everything that can be invoked: a command, a group of commands or a hidden command.
 type runner interface {
-	// Synopsis returns a short description for lists of commands.
-	Synopsis() string
+	// Summary returns a short description for lists of commands.
+	Summary() string
 	// Help returns the help text, without a trailing newline.
 	Help() string
-	// Run runs the command with the arguments that follow its name, and returns the exit code.
-	Run(args []string) int
+	// Execute runs the command with the arguments that follow its name, and returns the exit code.
+	Execute(args []string) int
 }
 
 // command is a single CLI command, such as `cube task run`.
@@ -47,11 +47,11 @@ type command struct {
 	predict   func(*Meta) complete.Predictor // provides shell completion for arguments
 }
 
-// Synopsis implements runner.
-func (c *command) Synopsis() string { return c.synopsis }
+// Summary implements runner.
+func (c *command) Summary() string { return c.synopsis }
 
-// Run implements runner. It parses the arguments, runs the command, prints any error and returns the exit code.
-func (c *command) Run(args []string) int {
+// Execute implements runner. It parses the arguments, runs the command, prints any error and returns the exit code.
+func (c *command) Execute(args []string) int {
 	s := &session{Meta: c.meta, errorCode: cmp.Or(c.errorCode, exitError)}
 	positional, err := c.parse(&s.general, args)
 	if err == nil {

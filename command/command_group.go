@@ -15,8 +15,8 @@ type commandGroup struct {
 	subcommands []string
 }
 
-// Synopsis implements runner.
-func (n *commandGroup) Synopsis() string { return n.synopsis }
+// Summary implements runner.
+func (n *commandGroup) Summary() string { return n.synopsis }
 
 // Help implements runner. The list of subcommands is added by commandHelp.
 func (n *commandGroup) Help() string {
@@ -31,9 +31,9 @@ func (n *commandGroup) Help() string {
 	return b.String()
 }
 
-// Run implements runner. It reports args[0] as unknown, because valid subcommands are dispatched directly and a bare
-// `cube task` is treated as `cube task -help`.
-func (n *commandGroup) Run(args []string) int {
+// Execute implements runner. It reports args[0] as unknown, because valid subcommands are dispatched directly and a
+// bare `cube task` is treated as `cube task -help`.
+func (n *commandGroup) Execute(args []string) int {
 	unknownCommand(n.meta, n.name+" ", args, n.subcommands)
 	return exitError
 }

@@ -19,8 +19,8 @@ const hiddenSupervise = "supervise"
 // hiddenEdge is the command that runs or stops a node's edge process. Few users need it.
 const hiddenEdge = "edge"
 
-// commands returns all commands, keyed by name.
-func (m *Meta) commands() map[string]runner {
+// allCommands returns all commands, keyed by name.
+func allCommands(m *Meta) map[string]runner {
 	all := map[string]runner{}
 	if m.Agent != nil {
 		all["agent"] = m.Agent(m)
@@ -34,7 +34,7 @@ func (m *Meta) commands() map[string]runner {
 	if m.Supervise != nil {
 		all[hiddenSupervise] = m.Supervise(m)
 	}
-	for _, c := range m.leafCommands() {
+	for _, c := range leafCommands(m) {
 		if strings.HasPrefix(c.name, "volume ") {
 			explainSharedOnError(c)
 		}
@@ -53,7 +53,7 @@ func (m *Meta) commands() map[string]runner {
 	return all
 }
 
-func (m *Meta) leafCommands() []*command {
+func leafCommands(m *Meta) []*command {
 	return append(newDeploymentChanges(m),
 		newTaskRun(m), newTaskPlan(m), newTaskExplain(m), newTaskValidate(m), newTaskHistory(m), newTaskTimeline(m),
 		newTaskInspect(m), newTaskTag(m), newTaskRevert(m),

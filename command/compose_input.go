@@ -222,18 +222,6 @@ func composeJobName(namespace, project string) string {
 	return api.ResolveName(namespace, convert.JobName(project))
 }
 
-// jobIfAny returns nil if there is no such job.
-func jobIfAny(ctx context.Context, cluster api.Cluster, name string) (*api.JobStatus, error) {
-	status, _, err := cluster.Job(ctx, name, api.Query{})
-	switch {
-	case err == nil:
-		return status, nil
-	case api.CodeOf(err) != api.CodeNotFound:
-		return nil, err
-	}
-	return nil, nil
-}
-
 // checkKept refuses to change a service whose profile is off. It may have been started with variables that are no
 // longer set. c may be nil.
 func (c *composeInput) checkKept(ctx context.Context, cluster api.Cluster, sub api.Submission) error {

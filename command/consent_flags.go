@@ -38,3 +38,7 @@ func appendNames(list *[]string) func(string) error {
 func noUndoVar(f *flag.FlagSet, noUndo *bool) {
 	f.BoolVar(noUndo, "no-undo", false, "Delete the volume's current data for good, instead of keeping it for 5 days.")
 }
+
+func acceptHostAccessVar(f *flag.FlagSet, names *[]string) {
+	f.Func("accept-host-access", "`Name` of a Compose project that may get new host access, or of a namespace that may get it although that locks others out. Only needed for the run that adds it. Can be repeated.", appendNames(names))
+}

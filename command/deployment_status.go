@@ -2,8 +2,6 @@ package command
 
 import (
 	"context"
-	"fmt"
-	"strconv"
 
 	"cube/api"
 )
@@ -48,20 +46,4 @@ func printDeployment(s *session, f format, d *api.DeploymentView) {
 	s.print(b.render(s.style))
 	s.section("Tasks")
 	printDeploymentTasks(s, f, d)
-}
-
-func printDeploymentTasks(s *session, f format, d *api.DeploymentView) {
-	t := newTable("Task", "Desired", "Placed", "Healthy", "Unhealthy", "Canaries")
-	for _, task := range d.Tasks {
-		canaries := "none"
-		if task.Canaries > 0 {
-			canaries = fmt.Sprintf("%d, not promoted", task.Canaries)
-			if task.Promoted {
-				canaries = fmt.Sprintf("%d, promoted", task.Canaries)
-			}
-		}
-		t.add(task.Task, strconv.Itoa(task.Desired), strconv.Itoa(task.Placed), strconv.Itoa(task.Healthy),
-			strconv.Itoa(task.Unhealthy), canaries)
-	}
-	s.printTable(f, t)
 }

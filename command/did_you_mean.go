@@ -4,15 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
-
-	"github.com/agext/levenshtein"
 )
 
 // unknownCommand reports args[0] as an unknown command and suggests an alternative from the known subcommands. The
 // parent argument is the parent command's name with a trailing space, or "" at the top level.
 func unknownCommand(m *Meta, parent string, args, known []string) {
 	fmt.Fprintf(m.Stderr, "Error: unknown command 'cube %s%s'", parent, printable(args[0]))
-	if near := suggest(m.commands(), parent, args, known); near != "" {
+	if near := suggest(allCommands(m), parent, args, known); near != "" {
 		fmt.Fprintf(m.Stderr, ". Did you mean 'cube %s'?", near)
 	}
 	fmt.Fprintf(m.Stderr, "\nFor help, run 'cube %s-h'\n", parent)
@@ -103,15 +101,4 @@ func foreignCommand(commands map[string]runner, parent, verb string) string {
 		}
 	}
 	return ""
-}
-
-// nearest returns the candidate most similar to the given word, or "" if there is no close match.
-func nearest(word string, candidates []string) string {
-	best, bestDistance := "", len(word)/3+2
-	for _, c := range candidates {
-		if d := levenshtein.Distance(word, c, nil); d < bestDistance {
-			best, bestDistance = c, d
-		}
-	}
-	return best
 }

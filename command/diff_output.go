@@ -10,7 +10,7 @@ import (
 )
 
 // diffMark returns the +, - or ~ prefix for a diff line.
-func (s style) diffMark(k api.DiffKind) string {
+func diffMark(s style, k api.DiffKind) string {
 	switch k {
 	case api.DiffAdded:
 		return s.paint(green, "+")
@@ -29,7 +29,8 @@ func printDiff(s *session, d *api.Diff, depth int, note string) {
 	if d.Name != "" {
 		head += " " + strconv.Quote(d.Name)
 	}
-	s.print(indent + s.style.diffMark(d.Kind) + " " + s.style.heading(printable(head)) + note + replacesNote(d.Forces) +
+	s.print(indent + diffMark(s.style, d.Kind) + " " + s.style.heading(printable(head)) + note +
+		replacesNote(d.Forces) +
 		"\n")
 	for _, f := range d.Fields {
 		printFieldDiff(s, f, indent+"    ")
@@ -40,9 +41,9 @@ func printDiff(s *session, d *api.Diff, depth int, note string) {
 }
 
 func printFieldDiff(s *session, f api.FieldDiff, indent string) {
-	head := indent + s.style.diffMark(f.Kind) + " " + printable(f.Name) + ":"
+	head := indent + diffMark(s.style, f.Kind) + " " + printable(f.Name) + ":"
 	if hunks := lineDiff(f); hunks != "" {
-		s.print(head + replacesNote(f.Forces) + "\n" + s.style.hunks(hunks, indent+"    "))
+		s.print(head + replacesNote(f.Forces) + "\n" + paintHunks(s.style, hunks, indent+"    "))
 		return
 	}
 	text := f.New
@@ -80,8 +81,8 @@ func unquote(value string) (text string, ok bool) {
 
 func hasSeveralLines(text string) bool { return strings.Contains(strings.TrimSuffix(text, "\n"), "\n") }
 
-// hunks indents, escapes and colors the lines of a unified diff.
-func (s style) hunks(diff, indent string) string {
+// paintHunks indents, escapes and colors the lines of a unified diff.
+func paintHunks(s style, diff, indent string) string {
 	var b strings.Builder
 	for line := range strings.Lines(diff) {
 		text := printable(strings.TrimSuffix(line, "\n"))

@@ -1,6 +1,6 @@
 // Package command implements the Cube CLI. Each command has its own file and talks to the cluster through api.Cluster.
 //
-// A command consists of help text, flags and a run function. command.Run prints any error that the function returns and
+// A command consists of help text, flags and a run function. command.Execute prints any error that the function returns and
 // sets the exit code. Commands only access the clock and the terminal through Meta, so tests can run them against an
 // in-memory cluster.
 //

@@ -62,7 +62,7 @@ func filling(t *testing.T, name string) string {
 	}
 	m := newTerminal(t, nil).meta
 	m.Agent = newAgentCommand
-	commands := m.commands()
+	commands := allCommands(m)
 	helps, uses := map[string][]string{}, map[string]int{}
 	for name, c := range commands {
 		if _, isNoun := c.(*commandGroup); isNoun || (!strings.Contains(name, " ") && commands["task "+name] != nil) {
@@ -77,7 +77,7 @@ func filling(t *testing.T, name string) string {
 	var index, options, out strings.Builder
 	index.WriteString("| command | description |\n|---|---|\n")
 	for _, name := range sortedKeys(helps) {
-		anchor, synopsis := strings.ReplaceAll("cube "+name, " ", "-"), commands[name].Synopsis()
+		anchor, synopsis := strings.ReplaceAll("cube "+name, " ", "-"), commands[name].Summary()
 		fmt.Fprintf(&index, "| [`cube %s`](#%s) | %s |\n", name, anchor, synopsis)
 		fmt.Fprintf(&out, "### cube %s\n\n%s.\n\n```\n%s\n```\n\n", name, synopsis, abridge(helps[name], shared))
 	}
@@ -136,7 +136,7 @@ func ownHelp(help string) string {
 
 func TestHelp(t *testing.T) {
 	m := newTerminal(t, nil).meta
-	for name, c := range m.commands() {
+	for name, c := range allCommands(m) {
 		help := c.Help()
 		for _, want := range []string{"Usage: cube " + name + " ", "Example:\n\n      $ cube "} {
 			if !strings.Contains(help, want) {
@@ -147,11 +147,11 @@ func TestHelp(t *testing.T) {
 			t.Errorf("the help of %s lists no general options", name)
 		}
 		for line := range strings.Lines(help) {
-			if w := ansi.StringWidth(strings.TrimSuffix(line, "\n")); w > helpWidth {
+			if w := ansi.StringWidth(strings.TrimSuffix(line, "\n")); w > 80 {
 				t.Errorf("the help of %s is %d columns wide: %s", name, w, line)
 			}
 		}
-		if s := c.Synopsis(); s == "" || len(s) > 50 || strings.HasSuffix(s, ".") {
+		if s := c.Summary(); s == "" || len(s) > 50 || strings.HasSuffix(s, ".") {
 			t.Errorf("the synopsis of %s: %q", name, s)
 		}
 	}
@@ -159,13 +159,13 @@ func TestHelp(t *testing.T) {
 
 func TestTopHelpListsEachCommandOnce(t *testing.T) {
 	m := newTerminal(t, nil).meta
-	m.addAgentCommands()
+	addAgentCommands(m)
 	var listed []string
 	for _, section := range helpSections() {
 		listed = append(listed, section.commands...)
 	}
 	slices.Sort(listed)
-	if diff := cmp.Diff(subcommands(m.commands(), ""), listed); diff != "" {
+	if diff := cmp.Diff(subcommands(allCommands(m), ""), listed); diff != "" {
 		t.Errorf("update helpSections (-missing +surplus):\n%s", diff)
 	}
 }

@@ -52,12 +52,12 @@ $ cube edge stop -data-dir /var/lib/cube`,
 	}}
 }
 
-func (c edgeCommand) Run(args []string) int {
+func (c edgeCommand) Execute(args []string) int {
 	if slices.Index(args, "run") == 0 {
 		return agent.ServeEdge()
 	}
 	if slices.Index(args, "tunnel") == 0 {
 		return agent.ServeTunnel(args[1:])
 	}
-	return c.command.Run(args)
+	return c.command.Execute(args)
 }

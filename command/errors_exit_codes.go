@@ -73,3 +73,13 @@ func (s *session) hint(err error) {
 		fmt.Fprintln(s.Stderr, "The change may have been applied. Check the current state before retrying")
 	}
 }
+
+// Exit codes of commands that plan, such as 'cube task plan'. Scripts use them to decide whether to go ahead.
+const (
+	exitUnchanged = 0
+	exitChanges   = 1
+	exitPlanError = 255
+)
+
+// exitNo is the exit code used when a check runs successfully and the answer is "no".
+const exitNo = 2

@@ -31,7 +31,7 @@ func TestInterruptedWriteMayHaveBeenApplied(t *testing.T) {
 			return rest.NewTransportClient(interruptedRequest{p}), nil
 		}
 		p.stdin.WriteString(`task "web" { image = "web:1" }`)
-		p.meta.Run(strings.Fields(line))
+		Run(p.meta, strings.Fields(line))
 		p.complains("Interrupted")
 		if got := p.stderr.String(); strings.Contains(got, mayBeApplied) != writes {
 			t.Errorf("%s printed %q", line, got)

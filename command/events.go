@@ -159,27 +159,3 @@ func eventLine(e *api.EventView, now time.Time, verbose bool) string {
 	}
 	return line
 }
-
-// verboseEvent formats the event's index and associated IDs.
-func verboseEvent(e *api.EventView) string {
-	parts := []string{fmt.Sprintf("index %d", e.Index)}
-	if e.Allocation != "" {
-		parts = append(parts, "allocation "+e.Allocation)
-	}
-	if e.Evaluation != "" {
-		parts = append(parts, "evaluation "+e.Evaluation)
-	}
-	return " [" + strings.Join(parts, ", ") + "]"
-}
-
-// formatEventTime formats t, omitting the date for today's events. If verbose is set, it returns the full timestamp.
-func formatEventTime(t, now time.Time, verbose bool) string {
-	t = t.In(now.Location())
-	switch {
-	case verbose:
-		return t.Format(time.RFC3339)
-	case t.Year() == now.Year() && t.YearDay() == now.YearDay():
-		return t.Format(time.TimeOnly)
-	}
-	return t.Format(time.DateTime)
-}

@@ -170,7 +170,7 @@ func TestExecOnATerminal(t *testing.T) {
 	m.Getenv = func(string) string { return "" }
 	m.Connect = newTerminal(t, c).meta.Connect
 	done := make(chan int)
-	go func() { done <- m.Run([]string{"task", "exec", "-it", "web", "--", "sh"}) }()
+	go func() { done <- Run(m, []string{"task", "exec", "-it", "web", "--", "sh"}) }()
 
 	screen := ""
 	sees := func(want string) {
@@ -225,7 +225,7 @@ func (updatingCluster) Job(context.Context, string, api.Query) (*api.JobStatus, 
 func TestExecAvoidsStoppingInstances(t *testing.T) {
 	s := &session{Meta: newMeta(strings.NewReader(""), io.Discard, io.Discard)}
 	for instance, want := range map[int]string{-1: "new1", 0: "old0", 1: "new1"} {
-		if a, err := s.instanceFor(t.Context(), updatingCluster{}, "web", instance, ""); err != nil || a.ID != want {
+		if a, err := instanceFor(t.Context(), s, updatingCluster{}, "web", instance, ""); err != nil || a.ID != want {
 			t.Errorf("instance %d: got %+v, %v, want %s", instance, a, err, want)
 		}
 	}

@@ -16,8 +16,6 @@ import (
 )
 
 const (
-	// recentEvents is the number of events shown in the job status output. 'cube task timeline' shows the full list.
-	recentEvents = 5
 	// recentLines is the number of log lines shown for a failing instance. The last line usually explains why the
 	// program exited.
 	recentLines = 5

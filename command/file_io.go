@@ -102,3 +102,13 @@ func readKeyFile(path string) (string, error) {
 	text, err := io.ReadAll(io.LimitReader(f, limit))
 	return string(text), err
 }
+
+func isFile(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode().IsRegular()
+}
+
+func isDirectory(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
+}

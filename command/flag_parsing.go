@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/agext/levenshtein"
 )
 
 // reorder separates flags from positional arguments so that they can be interspersed. (Package flag stops parsing at
@@ -74,4 +76,15 @@ func unknownFlag(f *flag.FlagSet, name string) error {
 		return fmt.Errorf("unknown flag -%s. Did you mean -%s?", name, near)
 	}
 	return fmt.Errorf("unknown flag -%s", name)
+}
+
+// nearest returns the candidate most similar to the given word, or "" if there is no close match.
+func nearest(word string, candidates []string) string {
+	best, bestDistance := "", len(word)/3+2
+	for _, c := range candidates {
+		if d := levenshtein.Distance(word, c, nil); d < bestDistance {
+			best, bestDistance = c, d
+		}
+	}
+	return best
 }

@@ -137,3 +137,14 @@ func (l *lifetimeFlag) Set(text string) error {
 	*l = lifetimeFlag(d)
 	return nil
 }
+
+// nonEmpty keeps an unset shell variable from turning a flag off, which could deploy a branch to production.
+func nonEmpty(to *string) func(string) error {
+	return func(value string) error {
+		*to = value
+		if value == "" {
+			return errors.New("the value must not be empty")
+		}
+		return nil
+	}
+}

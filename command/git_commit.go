@@ -2,7 +2,6 @@ package command
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -64,17 +63,4 @@ func isCommitted(ctx context.Context, s *session, dir string) bool {
 	}
 	changes, err := runGit(ctx, s, dir, append(args, "status", "--porcelain", "--ignore-submodules=dirty")...)
 	return changes == "" && err == nil
-}
-
-// commitText describes the commit that a version came from. It is empty if there is none.
-func commitText(j *api.Job) string {
-	if j.Source == nil || j.Source.Commit == nil {
-		return ""
-	}
-	c := j.Source.Commit
-	text := fmt.Sprintf("%.7s", c.Hash)
-	if c.Dirty {
-		text += "-dirty"
-	}
-	return text + " " + brief.Text(c.Subject, 50)
 }

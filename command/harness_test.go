@@ -88,7 +88,7 @@ func (p *terminal) fresh() {
 // cube runs a command and checks its exit code.
 func (p *terminal) cube(wantCode int, args ...string) {
 	p.t.Helper()
-	if code := p.meta.Run(args); code != wantCode {
+	if code := Run(p.meta, args); code != wantCode {
 		p.t.Fatalf("cube %s: exit code %d, want %d\nstdout:\n%s\nstderr:\n%s", strings.Join(args, " "), code, wantCode,
 			p.stdout.String(), p.stderr.String())
 	}
@@ -134,6 +134,12 @@ func golden(t *testing.T, name, text string) {
 			diff)
 	}
 }
+
+// The escape sequences that a terminal gets besides the colors.
+const (
+	startBold = "\x1b[1m"
+	endColor  = "\x1b[0m"
+)
 
 var colors = regexp.MustCompile("\x1b\\[[0-9;]*m")
 
@@ -185,7 +191,7 @@ func emulate(t *testing.T, written string) []string {
 }
 
 // session returns a session for calling a formatting function directly.
-func (p *terminal) session() *session { return &session{Meta: p.meta, style: p.meta.styleFor(false)} }
+func (p *terminal) session() *session { return &session{Meta: p.meta} }
 
 // showsOnly checks the whole standard output.
 func (p *terminal) showsOnly(want string) {

@@ -79,3 +79,14 @@ func statusOf(a *api.Allocation) string {
 	}
 	return a.Phase.String()
 }
+
+// lastExit describes the instance's last exit, such as "exit code 139 (SIGSEGV)". It does not mention the memory limit
+// after an OOM kill. The allocation's reserved memory includes its sidecars, so it may differ from the limit that was
+// exceeded.
+func lastExit(a *api.Allocation) string {
+	text := api.ExitText(*a.ExitCode, a.Signal)
+	if a.OOM {
+		text += ", out of memory"
+	}
+	return text
+}

@@ -105,3 +105,6 @@ func (m *Meta) gitHubIDToken(ctx context.Context) (string, error) {
 	}
 	return answer.Value, nil
 }
+
+// whichRoot completes a message that asks for the cluster's root.
+const whichRoot = "the Root that 'cube operator trust status' shows to an administrator"

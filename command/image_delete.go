@@ -23,7 +23,7 @@ $ cube image delete 3f2a9c1b07de`,
 				return err
 			}
 			_, err = write(ctx, s, func(ctx context.Context, w api.WriteMeta) (struct{}, error) {
-				r := api.ImageRemoval{Namespace: s.imageNamespace(), Image: args[0]}
+				r := api.ImageRemoval{Namespace: imageNamespace(s), Image: args[0]}
 				return struct{}{}, cluster.DeleteImage(ctx, r, w)
 			})
 			if err != nil {

@@ -39,9 +39,9 @@ type imageUpload struct {
 	reportedAt  time.Time
 }
 
-// pushImage uploads any blobs that are missing from the servers and commits the image. It resumes after a lost
+// uploadImage uploads any blobs that are missing from the servers and commits the image. It resumes after a lost
 // connection or a change of leader. Progress goes to standard error, and so does the result unless quiet is set.
-func pushImage(ctx context.Context, s *session, cluster api.Cluster, push api.ImagePush,
+func uploadImage(ctx context.Context, s *session, cluster api.Cluster, push api.ImagePush,
 	archive *ociarchive.Archive, quiet bool) (*api.Image, error) {
 	u := &imageUpload{s: s, cluster: cluster, push: push, archive: archive, progressAt: s.Now(), reportedAt: s.Now()}
 	for warned := ""; ; {
@@ -133,9 +133,4 @@ func (u *imageUpload) report(sent, total int64) {
 		u.reportedAt = u.progressAt
 		u.s.logStep(false, "uploading: %s of %s", api.FormatBytes(u.sent), api.FormatBytes(total))
 	}
-}
-
-// logStep prints a line of progress to standard error, which keeps standard output free for JSON.
-func (s *session) logStep(heading bool, format string, args ...any) {
-	fmt.Fprintln(s.Stderr, stamped(heading, clockText(s.Now(), false), printable(fmt.Sprintf(format, args...))))
 }

@@ -34,7 +34,7 @@ func TestPushRetriesSlowCommits(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := &session{Meta: &Meta{Now: time.Now, Stderr: io.Discard}}
 			c := &slowCommits{failures: failures}
-			_, err := pushImage(t.Context(), s, c, api.ImagePush{Namespace: "shop", Name: "web"}, nil, false)
+			_, err := uploadImage(t.Context(), s, c, api.ImagePush{Namespace: "shop", Name: "web"}, nil, false)
 			if api.CodeOf(err) != want || c.calls != maxSlowCommits+1 {
 				t.Errorf("%d failures: got %v after %d commits, want code %q", failures, err, c.calls, want)
 			}

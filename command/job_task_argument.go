@@ -1,6 +1,7 @@
 package command
 
 import (
+	"context"
 	"strings"
 
 	"cube/api"
@@ -18,4 +19,16 @@ func taskPath(job, task string) string {
 		return job
 	}
 	return job + "/" + task
+}
+
+// jobIfAny returns nil if there is no such job.
+func jobIfAny(ctx context.Context, cluster api.Cluster, name string) (*api.JobStatus, error) {
+	status, _, err := cluster.Job(ctx, name, api.Query{})
+	switch {
+	case err == nil:
+		return status, nil
+	case api.CodeOf(err) != api.CodeNotFound:
+		return nil, err
+	}
+	return nil, nil
 }

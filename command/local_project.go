@@ -40,7 +40,7 @@ const (
 
 // findTarget returns what a user means by a name, which may be empty. In the directory of a project, it can be one of
 // its services.
-func (s *session) findTarget(ctx context.Context, cluster api.Cluster, typed string,
+func findTarget(ctx context.Context, s *session, cluster api.Cluster, typed string,
 	prefer preference) (target, error) {
 	if strings.HasSuffix(typed, "]") {
 		return target{}, fmt.Errorf("%.80q is an instance, but this command takes a job or a task. With exec, logs, cp, port-forward and restart, choose the instance with -instance", typed)
@@ -52,7 +52,7 @@ func (s *session) findTarget(ctx context.Context, cluster api.Cluster, typed str
 	if err != nil || strings.Contains(typed, ":") {
 		return target{name: name}, err
 	}
-	p, err := s.readLocalProject()
+	p, err := readLocalProject(s)
 	switch {
 	case typed != "" && err != nil: // A broken file must not be in the way of other jobs.
 		return target{name: name}, nil
@@ -130,8 +130,8 @@ type localProject struct {
 }
 
 // readLocalProject needs none of the variables that a run would.
-func (s *session) readLocalProject() (p localProject, _ error) {
-	file, err := s.taskFileArgument(nil)
+func readLocalProject(s *session) (p localProject, _ error) {
+	file, err := taskFileArgument(s, nil)
 	if err != nil {
 		return p, errors.New("this directory has no single task file or Compose project")
 	}
@@ -195,9 +195,9 @@ func yesForJobVar(f *flag.FlagSet, yes *bool) {
 	f.BoolVar(yes, "yes", false, "Do not ask for confirmation if no job is named.")
 }
 
-// confirmedTarget is findTarget for the first argument of a command that interrupts work. Without one, it asks.
-func (s *session) confirmedTarget(ctx context.Context, cluster api.Cluster, verb string, yes bool) (target, error) {
-	t, err := s.findTarget(ctx, cluster, s.typedName, preferNone)
+// confirmTarget is findTarget for the first argument of a command that interrupts work. Without one, it asks.
+func confirmTarget(ctx context.Context, s *session, cluster api.Cluster, verb string, yes bool) (target, error) {
+	t, err := findTarget(ctx, s, cluster, s.typedName, preferNone)
 	if err != nil || s.typedName != "" {
 		return t, err
 	}

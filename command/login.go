@@ -35,12 +35,12 @@ $ cube login -sso -root 7qk3... 10.0.0.1`,
 		flags: sso.declare,
 		run: func(ctx context.Context, s *session, args []string) error {
 			if sso.enabled {
-				return s.loginWithSSO(ctx, sso, args)
+				return loginWithSSO(ctx, s, sso, args)
 			}
 			if sso != (ssoFlags{}) {
 				return errors.New("-root, -provider and -port require -sso")
 			}
-			if err := s.login(ctx, args); err != nil {
+			if err := logIn(ctx, s, args); err != nil {
 				return failed(err, "logging in")
 			}
 			return nil
@@ -48,8 +48,8 @@ $ cube login -sso -root 7qk3... 10.0.0.1`,
 	}
 }
 
-func (s *session) login(ctx context.Context, args []string) error {
-	invitation, err := s.loginInvitation(args)
+func logIn(ctx context.Context, s *session, args []string) error {
+	invitation, err := loginInvitation(s, args)
 	if err != nil {
 		return err
 	}
@@ -72,11 +72,11 @@ func (s *session) login(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	return s.keepLogin(ctx, savedLogin{Address: client.Address(), Pin: invitation.Pin}, token)
+	return keepLogin(ctx, s, savedLogin{Address: client.Address(), Pin: invitation.Pin}, token)
 }
 
 // keepLogin completes a login with its token, saves it, and tells the user.
-func (s *session) keepLogin(ctx context.Context, login savedLogin, token *api.IssuedToken) error {
+func keepLogin(ctx context.Context, s *session, login savedLogin, token *api.IssuedToken) error {
 	login.Cluster = token.Cluster
 	login.Token = token.Secret
 	login.Servers = token.Servers
@@ -92,11 +92,11 @@ func (s *session) keepLogin(ctx context.Context, login savedLogin, token *api.Is
 	if hint := p.NamespaceHint(api.CapRead); hint != "" && !p.Allows(api.CapRead, s.Getenv(namespaceVariable)) {
 		s.print(printable(hint) + "\n")
 	}
-	s.warnIfOverridden(ctx, login)
+	warnIfOverridden(ctx, s, login)
 	return nil
 }
 
-func (s *session) loginInvitation(args []string) (identity.Invitation, error) {
+func loginInvitation(s *session, args []string) (identity.Invitation, error) {
 	if _, err := identity.ParseInvitation(args[0]); err == nil {
 		return identity.Invitation{}, errors.New("the server's address must come before the invitation")
 	}
@@ -115,7 +115,7 @@ func (s *session) loginInvitation(args []string) (identity.Invitation, error) {
 }
 
 // warnIfOverridden tells the user if the next command would not use the new login.
-func (s *session) warnIfOverridden(ctx context.Context, login savedLogin) {
+func warnIfOverridden(ctx context.Context, s *session, login savedLogin) {
 	for _, name := range []string{"CUBE_TOKEN", "CUBE_TOKEN_FILE", "CUBE_ID_TOKEN", "CUBE_AUDIENCE"} {
 		if s.Getenv(name) != "" {
 			fmt.Fprintf(s.Stderr, "Warning: %s takes precedence over this login\n", name)

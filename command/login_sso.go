@@ -25,7 +25,6 @@ import (
 const (
 	defaultSSOPort = 5550             // fixed, because many providers compare the whole redirect URI
 	ssoTimeout     = 15 * time.Minute // the servers refuse an older attempt
-	whichRoot      = "the Root that 'cube operator trust status' shows to an administrator"
 )
 
 type ssoFlags struct {
@@ -41,7 +40,7 @@ func (o *ssoFlags) declare(f *flag.FlagSet) {
 	f.IntVar(&o.port, "port", 0, "With -sso, the loopback `port` that the browser returns to if the UI has no host name. Default: 5550.")
 }
 
-func (s *session) loginWithSSO(ctx context.Context, o ssoFlags, args []string) error {
+func loginWithSSO(ctx context.Context, s *session, o ssoFlags, args []string) error {
 	if len(args) > 1 {
 		return errors.New("-sso cannot be combined with an invitation")
 	}
@@ -58,15 +57,15 @@ func (s *session) loginWithSSO(ctx context.Context, o ssoFlags, args []string) e
 	if err != nil {
 		return err
 	}
-	token, err := s.signInWithBrowser(ctx, client, o)
+	token, err := signInWithBrowser(ctx, s, client, o)
 	if err != nil {
 		return failed(err, "logging in")
 	}
 	expires := s.Now().Add(token.Expires.Sub(token.CreatedAt)) // This machine's clock may differ.
-	return s.keepLogin(ctx, savedLogin{Address: client.Address(), Pin: root, Expires: expires}, token)
+	return keepLogin(ctx, s, savedLogin{Address: client.Address(), Pin: root, Expires: expires}, token)
 }
 
-func (s *session) signInWithBrowser(ctx context.Context, cluster api.SSO, o ssoFlags) (_ *api.IssuedToken, err error) {
+func signInWithBrowser(ctx context.Context, s *session, cluster api.SSO, o ssoFlags) (_ *api.IssuedToken, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, ssoTimeout, errors.New("timed out waiting for the browser"))
 	defer cancel()
 	if o.provider == "" {
@@ -87,10 +86,10 @@ func (s *session) signInWithBrowser(ctx context.Context, cluster api.SSO, o ssoF
 	}
 	var callback string
 	if attempt.Paste {
-		s.offerLink(ctx, attempt.URL)
-		callback, err = s.pastedCallback()
+		offerLink(ctx, s, attempt.URL)
+		callback, err = pastedCallback(s)
 	} else {
-		callback, err = s.loopbackCallback(ctx, attempt, port)
+		callback, err = loopbackCallback(ctx, s, attempt, port)
 	}
 	if err != nil {
 		return nil, err
@@ -100,16 +99,16 @@ func (s *session) signInWithBrowser(ctx context.Context, cluster api.SSO, o ssoF
 	})
 }
 
-func (s *session) opensBrowser() bool { return s.hasDisplay() && s.Getenv("SUDO_USER") == "" }
+func opensBrowser(s *session) bool { return s.hasDisplay() && s.Getenv("SUDO_USER") == "" }
 
-func (s *session) offerLink(ctx context.Context, link string) {
+func offerLink(ctx context.Context, s *session, link string) {
 	fmt.Fprintf(s.Stderr, "To sign in, open this link:\n%s\n", printable(link))
-	if s.opensBrowser() {
+	if opensBrowser(s) {
 		go openBrowser(ctx, link) // It ends with ctx. If it fails, the user has the link.
 	}
 }
 
-func (s *session) pastedCallback() (_ string, err error) {
+func pastedCallback(s *session) (_ string, err error) {
 	const prompt = "Paste the code that your browser shows, and press Enter: "
 	var line []byte
 	if terminal, ok := terminalOf(s.Stdin); ok {
@@ -125,14 +124,14 @@ func (s *session) pastedCallback() (_ string, err error) {
 	return callback, err
 }
 
-func (s *session) loopbackCallback(ctx context.Context, attempt *api.SSOAttempt, port int) (string, error) {
+func loopbackCallback(ctx context.Context, s *session, attempt *api.SSOAttempt, port int) (string, error) {
 	l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
 	if err != nil {
 		return "", fmt.Errorf("%w. Choose another port with -port", err)
 	}
 	defer l.Close()
-	s.offerLink(ctx, attempt.URL)
-	if !s.opensBrowser() {
+	offerLink(ctx, s, attempt.URL)
+	if !opensBrowser(s) {
 		fmt.Fprintf(s.Stderr, "If your browser is on another machine, first run there: ssh -N -L %[1]d:127.0.0.1:%[1]d THIS-MACHINE\nEnd that command afterward, or other users of this machine could sign in as you\n", port)
 	}
 	// Root can read the login anyway, and relays the browser's connections in WSL.

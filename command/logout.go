@@ -22,7 +22,7 @@ the default is the one at CUBE_ADDR, or else the one that you logged in to most 
 			f.BoolVar(&force, "force", false, "Delete the token even if it can't be revoked.")
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
-			if err := s.logout(ctx, args, force); err != nil {
+			if err := logOut(ctx, s, args, force); err != nil {
 				return failed(err, "logging out")
 			}
 			return nil
@@ -30,7 +30,7 @@ the default is the one at CUBE_ADDR, or else the one that you logged in to most 
 	}
 }
 
-func (s *session) logout(ctx context.Context, args []string, force bool) error {
+func logOut(ctx context.Context, s *session, args []string, force bool) error {
 	logins, err := s.loadLogins()
 	if err != nil {
 		return err

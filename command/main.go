@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"cube/internal/lib/version"
+	"cube/internal/protocol/identity"
 )
 
 // Main runs the CLI and returns the exit code. args must not include the program name.
@@ -19,8 +20,8 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	m.guardTerminals()
 	m.Version = version.Number
 	m.Connect = m.connect
-	m.addAgentCommands()
-	code := m.Run(args)
+	addAgentCommands(m)
+	code := Run(m, args)
 	if out.err != nil && code == exitOK {
 		fmt.Fprintf(stderr, "Error writing output: %s\n", printable(out.err.Error()))
 		return exitError
@@ -47,11 +48,11 @@ func (w *checkedWriter) Write(p []byte) (int, error) {
 }
 
 // Run runs a command line without the program name, and returns the exit code.
-func (m *Meta) Run(args []string) int {
-	if m.rejectTokenArguments(args) {
+func Run(m *Meta, args []string) int {
+	if rejectTokenArguments(m, args) {
 		return exitError
 	}
-	commands := m.commands()
+	commands := allCommands(m)
 	if len(args) > 0 && args[0] == "help" {
 		// Treat `cube help run` as `cube run -help`, like go, git and docker do.
 		args = append(slices.Clone(args[1:]), "-help")
@@ -63,7 +64,7 @@ func (m *Meta) Run(args []string) int {
 	c := commands[line.name]
 	switch {
 	case m.Getenv("COMP_LINE") != "": // Ignore the arguments that Bash passes during completion.
-		m.printCompletions(commands)
+		printCompletions(m, commands)
 	case line.name != "" && c == nil:
 		unknownCommand(m, "", append([]string{line.name}, line.args...), subcommands(commands, ""))
 		return exitError
@@ -80,13 +81,13 @@ func (m *Meta) Run(args []string) int {
 		fmt.Fprint(m.Stderr, topHelp(commands))
 		return exitNoCommand
 	default:
-		return m.runCommand(commands, line)
+		return runCommand(m, commands, line)
 	}
 	return exitOK
 }
 
 // runCommand runs an existing command or prints its help.
-func (m *Meta) runCommand(commands map[string]runner, line commandLine) int {
+func runCommand(m *Meta, commands map[string]runner, line commandLine) int {
 	_, isGroup := commands[line.name].(*commandGroup)
 	switch {
 	case line.misplaced != "" && !line.help:
@@ -97,7 +98,7 @@ func (m *Meta) runCommand(commands map[string]runner, line commandLine) int {
 		fmt.Fprint(m.Stdout, commandHelp(commands, line.name))
 		return exitOK
 	}
-	return commands[line.name].Run(line.args)
+	return commands[line.name].Execute(line.args)
 }
 
 // oneLine flattens a multi-error into a single line. Installing autocompletion can return one error per shell.
@@ -111,4 +112,13 @@ func oneLine(err error) string {
 		texts = append(texts, e.Error())
 	}
 	return strings.Join(texts, "; ")
+}
+
+// rejectTokenArguments prints an error and returns true if the command line contains a token.
+func rejectTokenArguments(m *Meta, args []string) bool {
+	found := slices.ContainsFunc(args, identity.ContainsToken)
+	if found {
+		fmt.Fprintln(m.Stderr, "Error: tokens are not allowed in arguments, because other users can see them: use CUBE_TOKEN or CUBE_TOKEN_FILE")
+	}
+	return found
 }

@@ -79,3 +79,9 @@ func (m *Meta) isTerminal() bool {
 	_, _, ok := m.Size()
 	return ok
 }
+
+// terminalOf returns the stream's underlying file and reports whether it is a terminal.
+func terminalOf(stream any) (*os.File, bool) {
+	f, ok := stream.(*os.File)
+	return f, ok && term.IsTerminal(int(f.Fd()))
+}

@@ -31,7 +31,7 @@ func TestJobArgumentNamespace(t *testing.T) {
 			s.print("=" + args[0])
 			return nil
 		}
-		echo.Run(strings.Fields(c.line))
+		echo.Execute(strings.Fields(c.line))
 		if p.stdout.String() != c.want && !strings.Contains(p.stderr.String(), c.want) {
 			t.Errorf("%+v: got %s%s", c, &p.stdout, &p.stderr)
 		}

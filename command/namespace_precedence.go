@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"cube/api"
-	"cube/jobspec"
 )
 
 const namespaceVariable = "CUBE_NAMESPACE"
@@ -51,21 +50,6 @@ func (s *session) checkNamespaceFlag(name string) error {
 	if s.general.explicitNamespace && !s.inNamespace(name) {
 		return fmt.Errorf("%q is in namespace %s, but -namespace is set to %s", api.ShortName(name),
 			api.NamespaceOf(name), s.general.namespace)
-	}
-	return nil
-}
-
-// checkFileNamespaces returns an error if any job in the file has a namespace that conflicts with -namespace.
-func (s *session) checkFileNamespaces(sub api.Submission) error {
-	if !s.general.explicitNamespace || api.IsPreview(sub.Namespace) { // The servers confine a preview.
-		return nil
-	}
-	file, err := jobspec.ParseSubmission(sub)
-	for i := 0; err == nil && i < len(file.Jobs); i++ {
-		err = s.checkNamespaceFlag(file.Jobs[i].Name)
-	}
-	if err != nil {
-		return failed(err, "validating %q", sub.FileName)
 	}
 	return nil
 }

@@ -49,7 +49,7 @@ $ cube %[1]s -count 2 -for 24h -t '{{.Invitation}}' > invitation`, name),
 				fmt.Fprintf(s.Stdout, "On a machine with Cube's package, run this as root before Cube first starts:\n\n%s\n",
 					joinWithPackage(i))
 				fmt.Fprintf(s.Stdout, "Without the package, run:\n\n%s\n", joinByHand(i))
-				s.noteIfPrivate(i.Join)
+				noteIfPrivate(s, i.Join)
 			}),
 	}
 }

@@ -264,7 +264,7 @@ func (r *machineRecovery) carryOut(ctx context.Context) error {
 	// The releases come last, so that their instances follow the restored volumes.
 	for i, err := range r.forEachStep(ctx, r.release) {
 		if step := &r.plan.Steps[i]; step.Releases() && err == nil {
-			r.monitor.screen.log(true, printable("Released volume "+step.Volume))
+			r.monitor.log(true, printable("Released volume "+step.Volume))
 		}
 		failures[i] = cmp.Or(failures[i], err)
 	}
@@ -338,7 +338,7 @@ func (r *machineRecovery) follow(ctx context.Context, move *api.VolumeMove) erro
 	if move.Failure != "" {
 		return fmt.Errorf("the restore failed: %s", move.Failure)
 	}
-	r.monitor.screen.log(true, printable("Restored volume "+move.Volume.Name+" to "+move.ToName))
+	r.monitor.log(true, printable("Restored volume "+move.Volume.Name+" to "+move.ToName))
 	return nil
 }
 
@@ -367,7 +367,7 @@ func (r *machineRecovery) noteRemaining(ctx context.Context, failures []error) e
 	} else if err != nil {
 		for i, failure := range failures {
 			if failure != nil {
-				r.monitor.screen.log(true, printable("Volume "+r.plan.Steps[i].Volume+": "+failure.Error()))
+				r.monitor.log(true, printable("Volume "+r.plan.Steps[i].Volume+": "+failure.Error()))
 			}
 		}
 		return fmt.Errorf("%w. The volumes that were restored stay in use: see 'cube status'", err)

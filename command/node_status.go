@@ -61,8 +61,8 @@ $ cube node status -self`,
 			if done, err := read.emit(s, nodes); done {
 				return err
 			}
-			refused := s.refusedClients(ctx, cluster, api.Query{Stale: read.stale})
-			waiting := waitingText(s.waitingMachines(ctx, cluster, api.Query{Stale: read.stale}))
+			refused := readRefusedClients(ctx, s, cluster, api.Query{Stale: read.stale})
+			waiting := waitingText(readWaitingMachines(ctx, s, cluster, api.Query{Stale: read.stale}))
 			if len(nodes) == 0 && (len(refused) > 0 || waiting != "") {
 				s.print("No nodes\n")
 			} else {

@@ -38,7 +38,7 @@ func nodeDetail(ctx context.Context, s *session, cluster api.Cluster, read *read
 	if err != nil {
 		return failed(err, "reading node %q", nameOrID)
 	}
-	awaitUsage := s.readUsageAsync(ctx, cluster, api.UsageQuery{Nodes: []string{node.ID}, Stale: read.stale})
+	awaitUsage := readUsageAsync(ctx, s, cluster, api.UsageQuery{Nodes: []string{node.ID}, Stale: read.stale})
 	report := nodeReport{NodeView: node}
 	report.Instances,
 		err = query(ctx, s, read, func(ctx context.Context, q api.Query) ([]*api.Allocation, api.ReadMeta, error) {
@@ -56,7 +56,7 @@ func nodeDetail(ctx context.Context, s *session, cluster api.Cluster, read *read
 			return failed(err, "reading drain status for node %q", nameOrID)
 		}
 	}
-	report.Events = latestPerTopic(s.eventsOfNode(ctx, cluster, node.ID), nodeEvents)
+	report.Events = latestPerTopic(eventsOfNode(ctx, s, cluster, node.ID), nodeEvents)
 	used := awaitUsage()
 	report.Usage = used.UsageReport
 	if done, err := read.emit(s, report); done {
@@ -82,7 +82,7 @@ func nodeDetail(ctx context.Context, s *session, cluster api.Cluster, read *read
 }
 
 // eventsOfNode returns a node's recent events.
-func (s *session) eventsOfNode(ctx context.Context, cluster api.Cluster, node string) (events []*api.EventView) {
+func eventsOfNode(ctx context.Context, s *session, cluster api.Cluster, node string) (events []*api.EventView) {
 	ctx, cancel := context.WithTimeout(ctx, nodeEventsTimeout)
 	defer cancel()
 	request := api.EventRequest{Node: node, Topics: []api.Topic{api.TopicNode, api.TopicAllocation},

@@ -36,19 +36,3 @@ func (l *instanceLine) status() string {
 	}
 	return l.phase
 }
-
-// clockText formats the timestamp at the start of a line.
-func clockText(now time.Time, verbose bool) string {
-	if verbose {
-		return now.Format(time.RFC3339)
-	}
-	return now.Format(time.TimeOnly)
-}
-
-func stamped(heading bool, clock, text string) string {
-	lead := "    "
-	if heading {
-		lead = "==> "
-	}
-	return lead + clock + " " + text
-}

@@ -32,23 +32,16 @@ func TestRealTerminal(t *testing.T) {
 		b, _ := io.ReadAll(person) // returns EIO when the other end is closed
 		seen <- string(b)
 	}()
-	if code := m.Run([]string{"node", "status"}); code != 0 {
+	if code := Run(m, []string{"node", "status"}); code != 0 {
 		t.Errorf("exit code %d", code)
 	}
 	tty.Close()
 	screen := <-seen
-	if !strings.Contains(screen, green+"ready"+reset) {
+	if !strings.Contains(screen, green+"ready"+endColor) {
 		t.Errorf("no colors: %q", screen)
 	}
 	header, _, _ := strings.Cut(screen, "\r\n")
 	if w := ansi.StringWidth(header); w > 97 {
 		t.Errorf("the table is %d columns wide", w)
-	}
-}
-
-func TestFileIsNotATerminal(t *testing.T) {
-	m := newMeta(nil, io.Discard, io.Discard)
-	if m.isTerminal() {
-		t.Error("io.Discard passes for a terminal")
 	}
 }

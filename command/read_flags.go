@@ -139,12 +139,3 @@ func onCluster(r *readFlags, action string,
 }
 
 func (r *readFlags) printsData() bool { return r.json || r.template != "" }
-
-// newMonitorFor returns a monitor that leaves standard output to the data, if the user has asked for that.
-func newMonitorFor(s *session, c api.Cluster, r *readFlags) *monitor {
-	m := newMonitor(s, c, timeoutFlag{}, false)
-	if r.printsData() {
-		m.screen = &plainScreen{out: s.Stderr, now: s.Now}
-	}
-	return m
-}

@@ -16,8 +16,8 @@ const (
 	refusedTimeout = 2 * time.Second
 )
 
-// refusedClients returns the clients that the servers have refused.
-func (s *session) refusedClients(ctx context.Context, cluster api.Cluster, q api.Query) []api.RefusedClient {
+// readRefusedClients returns the clients that the servers have refused.
+func readRefusedClients(ctx context.Context, s *session, cluster api.Cluster, q api.Query) []api.RefusedClient {
 	ctx, cancel := context.WithTimeout(ctx, refusedTimeout)
 	defer cancel()
 	refused, _, err := cluster.RefusedClients(ctx, q)

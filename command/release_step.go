@@ -1,13 +1,9 @@
 package command
 
 import (
-	"context"
 	"fmt"
-	"slices"
-	"strings"
 
 	"cube/api"
-	"cube/api/logmerge"
 )
 
 // noteReleases says when the release steps for the version being deployed start and succeed.
@@ -29,67 +25,4 @@ func (m *runMonitor) noteReleases(c *runCondition) {
 			m.screen.log(false, printable(text))
 		}
 	}
-}
-
-// unplacedRelease says why no node can run a release step. It returns "" if there is no such problem. Waiting for the
-// instance to give up its volume is none.
-func unplacedRelease(r *api.ReleaseStatus) string {
-	inUse := func(f api.FilterCount) bool { return f.Kind == api.FilterFreeVolume || f.Kind == api.FilterWriteLock }
-	if len(r.Explanations) == 0 || slices.ContainsFunc(r.Explanations[0].Filters, inUse) {
-		return ""
-	}
-	return "The release step is waiting for a node: " + explainInOneLine(r.Explanations)
-}
-
-func explainInOneLine(explanations []api.Explanation) string {
-	return strings.Join(strings.Fields(strings.Join(explainAll(explanations), " ")), " ")
-}
-
-// failedReleases returns the allocations of the release steps that have failed for the given version and have written
-// logs.
-func failedReleases(status *api.JobStatus, version uint64) (out []*api.Allocation) {
-	for _, r := range status.Releases {
-		if a := r.Allocation; r.Version == version && r.Status == api.OneOffFailed && a != nil &&
-			logmerge.MayHaveLogs(a, "") {
-			named := *a
-			named.Name = "the release step of " + r.Task
-			out = append(out, &named)
-		}
-	}
-	return out
-}
-
-func printReleases(s *session, f format, releases []api.ReleaseStatus) {
-	if len(releases) == 0 {
-		return
-	}
-	s.section("Release steps")
-	t := newTable("Task", "Version", "Status", "Job")
-	t.colorColumn(2, s.style.state)
-	for _, r := range releases {
-		t.add(r.Task, fmt.Sprint(r.Version), string(r.Status), r.Job)
-	}
-	s.printTable(f, t)
-	for _, r := range releases {
-		if text := unplacedRelease(&r); text != "" {
-			s.print(text + "\n")
-		}
-	}
-}
-
-// latestRelease returns the one-off job that most recently ran the release step of a job or task.
-func latestRelease(ctx context.Context, cluster api.Cluster, job, task string) (string, error) {
-	status, _, err := cluster.Job(ctx, job, api.Query{})
-	if err == nil {
-		status, err = status.OnlyTask(task)
-	}
-	switch {
-	case err != nil:
-		return "", err
-	case len(status.Releases) > 0:
-		return status.Releases[0].Job, nil
-	case slices.ContainsFunc(status.Job.Tasks, func(t *api.Task) bool { return t.Release != nil }):
-		return "", api.Errorf(api.CodeNotFound, "the release step has not been started yet")
-	}
-	return "", api.Errorf(api.CodeNotFound, "job %q has no release step", job)
 }

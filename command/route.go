@@ -235,12 +235,3 @@ func routeOptions(v *api.RouteView) string {
 	}
 	return strings.Join(options, ", ")
 }
-
-func countEdges(v *api.RouteView, status string) (n int) {
-	for _, e := range v.Edges {
-		if e.Status == status {
-			n++
-		}
-	}
-	return n
-}

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"cube/api"
 	"cube/client/driver"
 )
 
@@ -19,10 +18,12 @@ func runShowsTheCrashOfAHealthyInstance(u user) {
 	u.shows("Last output from db[0] before it first failed with exit code ", "\n    out 1\n    err 1\n")
 
 	for run, want := range []int{4, 2, 2, 0} {
-		request := api.LogRequest{Tail: tailLines, Run: uint32(run)}
-		lines, err := tailOf(u.t.Context(), u.c.Up(), u.job("db").Allocations[0].ID, request)
-		if err != nil || len(lines) != want {
-			u.t.Errorf("run %d: got %q and %v, want %d lines", run, lines, err, want)
+		tail := readTail(u.t.Context(), u.c.Up(), u.job("db").Allocations[0], uint32(run))
+		if got := strings.Count(tail, "out 1\n") + strings.Count(tail, "err 1\n"); got != want {
+			u.t.Errorf("run %d: got %q, want %d lines", run, tail, want)
+		}
+		if want == 0 && tail != "    (no output)\n" {
+			u.t.Errorf("run %d: got %q, want no output", run, tail)
 		}
 	}
 

@@ -100,11 +100,11 @@ func (m *runMonitor) noteSlowStart(c *runCondition) {
 
 // explainNoNodes prints how to add nodes to an empty cluster.
 func (m *runMonitor) explainNoNodes(ctx context.Context) {
-	if refused := m.refusedClients(ctx, m.cluster, api.Query{}); len(refused) > 0 {
+	if refused := readRefusedClients(ctx, m.session, m.cluster, api.Query{}); len(refused) > 0 {
 		m.print(refusedText(format{}, refused) + "\n")
 		return
 	}
-	waiting := slices.DeleteFunc(m.waitingMachines(ctx, m.cluster, api.Query{}),
+	waiting := slices.DeleteFunc(readWaitingMachines(ctx, m.session, m.cluster, api.Query{}),
 		func(w api.WaitingMachine) bool { return w.Role != api.RoleClient })
 	if len(waiting) > 0 {
 		m.print(waitingText(waiting) + "\n")

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/charmbracelet/x/ansi"
@@ -18,7 +17,6 @@ import (
 	"cube/agent/server/workloads/readiness"
 	"cube/api"
 	"cube/client/driver"
-	"cube/internal/lib/signal"
 )
 
 const (
@@ -162,16 +160,6 @@ func TestRunWithoutClients(t *testing.T) {
 		u.runs(0, fakeTask("api"))
 		u.shows("the cluster has no nodes", "1 of 1 instances running")
 	})
-}
-
-func TestJoinAddressIsTheLeaders(t *testing.T) {
-	c := &sample{members: []api.Member{
-		{Name: "s2", Role: api.RoleServer, Status: api.MemberAlive, GossipAddr: "10.0.0.2:5557"},
-		{Name: "s1", Role: api.RoleServer, Status: api.MemberAlive, GossipAddr: "10.0.0.1:5557", Leader: true},
-	}}
-	if got := newRunMonitor(newTerminal(t, c).session(), c, &runFlags{}).joinAddress(t.Context()); got != "10.0.0.1" {
-		t.Errorf("got %s", got)
-	}
 }
 
 func TestRunWithoutCapacity(t *testing.T) {
@@ -448,7 +436,7 @@ func TestDefaultTimeoutSparesSlowWork(t *testing.T) {
 	withCluster(t, 1, func(u user) {
 		c, began, failed := u.c.Up(), time.Now(), false
 		election := func(ctx context.Context, name string, q api.Query) (*api.JobStatus, api.ReadMeta, error) {
-			if time.Since(began) > defaultTimeout && !failed {
+			if time.Since(began) > 5*time.Minute && !failed { // the default -timeout
 				failed = true
 				return nil, api.ReadMeta{}, api.Errorf(api.CodeNoLeader, "no leader")
 			}
@@ -460,31 +448,4 @@ func TestDefaultTimeoutSparesSlowWork(t *testing.T) {
 		late.shows("Reconnected to the servers")
 		u.takes(360, 420, func() { u.types(0, "stop", "slow") })
 	})
-}
-
-// pulling is a condition whose instance reports a new step each minute for a while, and then hangs.
-type pulling struct{ minutes int }
-
-func (p *pulling) observe(*api.JobStatus, error) { p.minutes++ }
-func (p *pulling) check(time.Time) outcome       { return outcome{} }
-func (p *pulling) timedOut() outcome             { return outcome{} }
-func (p *pulling) lines() []instanceLine {
-	return []instanceLine{{phase: api.PhasePreparing.String(), note: fmt.Sprint(min(p.minutes, 20))}}
-}
-
-func TestDefaultTimeoutCountsTimeWithoutProgress(t *testing.T) {
-	for explicit, want := range map[bool]time.Duration{true: defaultTimeout, false: 20*time.Minute + defaultTimeout} {
-		synctest.Test(t, func(t *testing.T) {
-			c := onJob{f: func(ctx context.Context, _ string, _ api.Query) (*api.JobStatus, api.ReadMeta, error) {
-				signal.Pause(ctx, time.Minute)
-				return &api.JobStatus{}, api.ReadMeta{}, nil
-			}}
-			began, s := time.Now(), &session{Meta: newTerminal(t, c).meta}
-			m := newMonitor(s, c, timeoutFlag{defaultTimeout, explicit}, false)
-			m.wait(t.Context(), map[string]condition{"web": &pulling{}}, nil)
-			if got := time.Since(began); got != want {
-				t.Errorf("waited %s, want %s", got, want)
-			}
-		})
-	}
 }

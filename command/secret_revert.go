@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"strconv"
 
@@ -21,7 +22,7 @@ version before the current one. 'cube secret history' lists all versions.`,
 		example: `
 $ cube secret revert api-token
 $ cube secret revert api-token 3`,
-		flags: o.declareRotation,
+		flags: func(f *flag.FlagSet) { declareRotation(&o, f) },
 		run: func(ctx context.Context, s *session, args []string) error {
 			to, err := secretVersionArg(args)
 			if err != nil {

@@ -36,7 +36,7 @@ $ cube secret set shop:tls.key < tls.key
 $ cube secret set -from-env-file secrets.env
 $ cube secret set -from-file tls.crt=cert.pem -from-file tls.key=key.pem`,
 		flags: func(f *flag.FlagSet) {
-			o.declareRotation(f)
+			declareRotation(&o, f)
 			batch.declare(f)
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
@@ -65,7 +65,7 @@ $ cube secret set -from-file tls.crt=cert.pem -from-file tls.key=key.pem`,
 	}
 }
 
-func (o *runFlags) declareRotation(f *flag.FlagSet) {
+func declareRotation(o *runFlags, f *flag.FlagSet) {
 	f.BoolVar(&o.detach, "detach", false, "Return immediately instead of waiting for the jobs that use the secret.")
 	f.BoolVar(&o.json, "json", false, "Print the API response as JSON and return immediately.")
 	timeoutVar(f, &o.timeout, ", or until a deployment has ended")

@@ -48,7 +48,7 @@ it prints the reason and exits with 1.`,
 			if err != nil {
 				return failed(err, "connecting")
 			}
-			lock, err := s.waitForRestartLock(ctx, agent, wait)
+			lock, err := waitForRestartLock(ctx, s, agent, wait)
 			if err != nil {
 				return failed(err, "acquiring the restart lock")
 			}
@@ -60,7 +60,7 @@ it prints the reason and exits with 1.`,
 
 // waitForRestartLock retries until it acquires the lock, and prints each new reason for waiting. The lock is nil if the
 // agent is only a client.
-func (s *session) waitForRestartLock(ctx context.Context, agent *rest.Client,
+func waitForRestartLock(ctx context.Context, s *session, agent *rest.Client,
 	wait time.Duration) (*api.RestartLock, error) {
 	deadline := s.Now().Add(wait)
 	printed := ""

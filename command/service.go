@@ -51,7 +51,7 @@ $ cube service db.shop.cube.internal`,
 }
 
 // parseServiceArg accepts a job, job/task or DNS name. The task is empty if the argument only names a job.
-func (s *session) parseServiceArg(arg string) (job, task string, err error) {
+func parseServiceArg(s *session, arg string) (job, task string, err error) {
 	if arg == "" {
 		return "", "", errors.New("the name must not be empty")
 	}
@@ -68,7 +68,7 @@ func (s *session) parseServiceArg(arg string) (job, task string, err error) {
 
 func findServices(ctx context.Context, s *session, read *readFlags, c api.Cluster,
 	arg string) ([]*api.ServiceView, error) {
-	job, task, err := s.parseServiceArg(arg)
+	job, task, err := parseServiceArg(s, arg)
 	if err != nil {
 		return nil, err
 	}
@@ -202,13 +202,6 @@ func allowedCallers(v *api.ServiceView) string {
 		ports = append(ports, callers+" ("+p.Label+")")
 	}
 	return strings.Join(ports, "; ")
-}
-
-func servicePortNumber(p api.ServicePort) string {
-	if p.UDP {
-		return fmt.Sprintf("%d/udp", p.At)
-	}
-	return fmt.Sprint(p.At)
 }
 
 func healthyEndpoints(c api.EndpointCounts) string { return fmt.Sprintf("%d/%d", c.Healthy, c.Total) }

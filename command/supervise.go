@@ -15,5 +15,5 @@ func newSuperviseCommand(*Meta) runner { return superviseCommand{} }
 func (superviseCommand) Help() string {
 	return "Supervises a raw_exec instance. This command is used internally by the agent."
 }
-func (superviseCommand) Synopsis() string      { return "Supervise a raw_exec instance" }
-func (superviseCommand) Run(args []string) int { return agent.Supervise(args) }
+func (superviseCommand) Summary() string           { return "Supervise a raw_exec instance" }
+func (superviseCommand) Execute(args []string) int { return agent.Supervise(args) }

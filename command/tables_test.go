@@ -205,7 +205,7 @@ func TestRemoteTextCannotTouchTheTerminal(t *testing.T) {
 			c.stdout[id] = evil
 			p.cube(0, strings.Fields(line)...)
 			if i := strings.IndexFunc(p.stdout.String(), func(r rune) bool {
-				return r != '\n' && unsafeRune(r)
+				return r != '\n' && printable(string(r)) != string(r)
 			}); i >= 0 {
 				t.Errorf("cube %s prints a control character: %q", line, p.stdout.String()[i:])
 			}
@@ -229,7 +229,7 @@ func TestTablesFitTheTerminal(t *testing.T) {
 				t.Errorf("%d columns wide on a terminal of %d: %q", w, p.columns, line)
 			}
 		}
-		p.shows(green+"ready"+reset, red+"down"+reset, bold+"ID")
+		p.shows(green+"ready"+endColor, red+"down"+endColor, startBold+"ID")
 		for _, off := range [][]string{{"-no-color"}, nil} {
 			p.stdout = buffer{}
 			if off == nil {

@@ -32,17 +32,6 @@ func (t *targetFlags) declare(f *flag.FlagSet) {
 		nonEmpty(&t.set))
 }
 
-// nonEmpty keeps an unset shell variable from turning a flag off, which could deploy a branch to production.
-func nonEmpty(to *string) func(string) error {
-	return func(value string) error {
-		*to = value
-		if value == "" {
-			return errors.New("the value must not be empty")
-		}
-		return nil
-	}
-}
-
 // Read reads a project to run or to plan. With -preview, the preview becomes the session's namespace.
 func (t *targetFlags) Read(ctx context.Context, s *session, source sourceFile) (*Project, error) {
 	if t.set != "" && !source.isTaskDirectory() {
@@ -112,16 +101,4 @@ func previewNamespace(parent, branch string) (string, error) {
 	}
 	namespace := api.PreviewNamespace(parent, name)
 	return namespace, api.CheckNamespace(namespace)
-}
-
-// printPreview says how a preview differs from its files. It prints nothing for other namespaces.
-func printPreview(s *session, changes []string) {
-	if !api.IsPreview(s.general.namespace) {
-		return
-	}
-	fmt.Fprintf(s.Stderr, "Preview %s is deleted with its data %d days after its last run\n", s.general.namespace,
-		int(api.PreviewLifetime.Hours()/24))
-	for _, change := range changes {
-		fmt.Fprintln(s.Stderr, "    "+printable(change))
-	}
 }

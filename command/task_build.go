@@ -274,7 +274,7 @@ func (p *Project) push(ctx context.Context, cluster api.Cluster, images builtIma
 		if !quiet {
 			s.logStep(true, "Pushing %s (%s)", title, api.ShortDigest(i.archive.Digest()))
 		}
-		if _, err := pushImage(ctx, s, cluster, push, i.archive, quiet); err != nil {
+		if _, err := uploadImage(ctx, s, cluster, push, i.archive, quiet); err != nil {
 			return err
 		}
 	}

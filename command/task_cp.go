@@ -55,11 +55,11 @@ $ cube task cp ./uploads shop/web:/data`,
 			if err != nil {
 				return err
 			}
-			t, err := s.findTarget(ctx, cluster, c.name, preferTask)
+			t, err := findTarget(ctx, s, cluster, c.name, preferTask)
 			if err != nil {
 				return err
 			}
-			a, err := s.instanceFor(ctx, cluster, t.name, c.slot, "")
+			a, err := instanceFor(ctx, s, cluster, t.name, c.slot, "")
 			if err == nil {
 				err = c.run(ctx, cluster, a, &copyProgress{s: s, shown: s.Now()})
 			}

@@ -109,9 +109,3 @@ func prune(ctx context.Context, s *session, cluster api.Cluster, o *runFlags, r 
 	}
 	return nil
 }
-
-func printOrphans(s *session, names []string) {
-	for _, name := range names {
-		fmt.Fprintf(s.Stderr, "Job %q is no longer in any file, and keeps running. To stop it, add -prune\n", name)
-	}
-}

@@ -68,15 +68,3 @@ func TestRunADirectory(t *testing.T) {
 		u.onlyVolume().sh("test -e rows")
 	})
 }
-
-func TestClonesAgreeOnADirectorysName(t *testing.T) {
-	u := user{terminal: newTerminal(t, nil)}
-	for _, origin := range []string{"git@git.test:acme/shop.git", "https://ci:token@git.test/acme/shop",
-		"ssh://git@git.test:2222/acme/shop.git"} {
-		d := seedDir{u, t.TempDir()}
-		d.sh("git init -q; mkdir deploy; git remote add origin " + origin)
-		if got := originOf(t.Context(), u.session(), d.dir+"/deploy").name(); got != "acme/shop/deploy" {
-			t.Errorf("%s: got %q", origin, got)
-		}
-	}
-}

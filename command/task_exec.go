@@ -99,15 +99,15 @@ $ cube task exec -i shop/db -- psql < dump.sql`,
 			if err != nil {
 				return err
 			}
-			t, err := s.findTarget(ctx, cluster, s.typedName, preferTask)
+			t, err := findTarget(ctx, s, cluster, s.typedName, preferTask)
 			if err != nil {
 				return err
 			}
-			a, err := s.execTarget(ctx, cluster, t, &o, command)
+			a, err := execTarget(ctx, s, cluster, t, &o, command)
 			if err != nil {
 				return failed(err, "running a command in %q", t.name)
 			}
-			code, err := s.exec(ctx, cluster, a, &o, command)
+			code, err := execInInstance(ctx, s, cluster, a, &o, command)
 			if err != nil {
 				s.report(failed(err, "running %s in %s", append(command, "the command")[0], a.Name))
 				if code == 126 || code == 127 {
@@ -136,7 +136,7 @@ func (o *execFlags) check(command []string) error {
 }
 
 // execTarget returns the allocation to run the command in. It also sets the flags that others imply.
-func (s *session) execTarget(ctx context.Context, cluster api.Cluster, t target, o *execFlags,
+func execTarget(ctx context.Context, s *session, cluster api.Cluster, t target, o *execFlags,
 	command []string) (*api.Allocation, error) {
 	_, typed := terminalOf(s.Stdin)
 	interactive := o.fresh || (t.local && !o.stdin && !o.tty)
@@ -145,14 +145,14 @@ func (s *session) execTarget(ctx context.Context, cluster api.Cluster, t target,
 	o.tty = o.tty || o.both || (interactive && !o.noTTY && typed && s.isTerminal())
 	switch {
 	case !o.fresh:
-		return s.instanceFor(ctx, cluster, t.name, o.instance, ". To run the command in a new container, add -fresh")
+		return instanceFor(ctx, s, cluster, t.name, o.instance, ". To run the command in a new container, add -fresh")
 	case o.tty && !typed: // Find out before an instance is stopped.
 		return nil, errNoTerminal()
 	}
-	return s.freshTarget(ctx, cluster, t, o, command)
+	return freshTarget(ctx, s, cluster, t, o, command)
 }
 
-func (s *session) freshTarget(ctx context.Context, cluster api.Cluster, t target, o *execFlags,
+func freshTarget(ctx context.Context, s *session, cluster api.Cluster, t target, o *execFlags,
 	command []string) (*api.Allocation, error) {
 	job, task := splitName(t.name)
 	status, _, err := cluster.Job(ctx, job, api.Query{})
@@ -167,11 +167,11 @@ func (s *session) freshTarget(ctx context.Context, cluster api.Cluster, t target
 	if err == nil && len(command) == 0 && !o.write && own.Count > 0 && len(own.WrittenHostPaths()) > 0 {
 		return nil, errors.New("the service's program would run twice on the same files: name a command, or add -write")
 	}
-	return s.openConsole(ctx, cluster, t.name, o)
+	return openConsole(ctx, s, cluster, t.name, o)
 }
 
-// exec runs the command and connects its streams. It restores the terminal before it returns.
-func (s *session) exec(ctx context.Context, cluster api.Cluster, a *api.Allocation, o *execFlags,
+// execInInstance runs the command and connects its streams. It restores the terminal before it returns.
+func execInInstance(ctx context.Context, s *session, cluster api.Cluster, a *api.Allocation, o *execFlags,
 	args []string) (code int, err error) {
 	r := api.ExecRequest{Command: args, Env: o.env, WorkDir: o.dir, Part: o.part, Stdin: o.stdin, TTY: o.tty,
 		Fresh: o.fresh, AsArgs: o.asArgs, User: o.user}
@@ -220,12 +220,6 @@ func (s *session) exec(ctx context.Context, cluster api.Cluster, a *api.Allocati
 
 func errNoTerminal() error {
 	return api.Errorf(api.CodeInvalid, "-t requires standard input to be a terminal. Omit -t in scripts")
-}
-
-// terminalOf returns the stream's underlying file and reports whether it is a terminal.
-func terminalOf(stream any) (*os.File, bool) {
-	f, ok := stream.(*os.File)
-	return f, ok && term.IsTerminal(int(f.Fd()))
 }
 
 func sizeOf(terminal *os.File) api.WindowSize {

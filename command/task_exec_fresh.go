@@ -15,7 +15,7 @@ const placementWait = 5 * time.Second
 
 // openConsole prepares a fresh container for 'cube task exec -fresh' and returns its allocation. The container starts
 // when the command is sent.
-func (s *session) openConsole(ctx context.Context, cluster api.Cluster, name string,
+func openConsole(ctx context.Context, s *session, cluster api.Cluster, name string,
 	o *execFlags) (*api.Allocation, error) {
 	if o.part != "" {
 		return nil, api.Errorf(api.CodeInvalid, "-part cannot be used with -fresh, which starts no sidecars or hooks")
@@ -30,7 +30,7 @@ func (s *session) openConsole(ctx context.Context, cluster api.Cluster, name str
 	if err != nil {
 		return nil, err
 	}
-	a, err := s.awaitConsole(ctx, cluster, opened.Jobs[0].Name)
+	a, err := awaitConsole(ctx, s, cluster, opened.Jobs[0].Name)
 	if err != nil {
 		// The job would expire by itself, but an instance may be waiting for its volumes.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), writeTimeout)
@@ -43,7 +43,7 @@ func (s *session) openConsole(ctx context.Context, cluster api.Cluster, name str
 }
 
 // awaitConsole waits until the one-off job of a console has been placed.
-func (s *session) awaitConsole(ctx context.Context, cluster api.Cluster, name string) (*api.Allocation, error) {
+func awaitConsole(ctx context.Context, s *session, cluster api.Cluster, name string) (*api.Allocation, error) {
 	var meta api.ReadMeta
 	read := func(job string, q api.Query) (*api.JobStatus, error) {
 		return retry(ctx, s, serversAway, func() (status *api.JobStatus, err error) {
@@ -61,7 +61,7 @@ func (s *session) awaitConsole(ctx context.Context, cluster api.Cluster, name st
 	if err != nil {
 		return nil, err
 	}
-	s.explainConsole(console, parent.Job)
+	explainConsole(s, console, parent.Job)
 	for giveUp := s.Now().Add(placementWait); len(status.Allocations) == 0; index = meta.Index {
 		if console.OneOff.Exclusive && writerIsStopping(ctx, cluster, console) {
 			giveUp = s.Now().Add(placementWait)
@@ -88,7 +88,7 @@ func writerIsStopping(ctx context.Context, cluster api.Cluster, console *api.Job
 }
 
 // explainConsole says how a console differs from the task's instances, and what it means for single-writer volumes.
-func (s *session) explainConsole(console, parent *api.Job) {
+func explainConsole(s *session, console, parent *api.Job) {
 	o, task := console.OneOff, console.Tasks[0].Name
 	if parent.HeldBy(task) != "" {
 		fmt.Fprintf(s.Stderr, "Using version %d (image %s), whose release step has not succeeded\n", o.Version,

@@ -12,7 +12,7 @@ import (
 )
 
 // instanceFor selects the instance to run the command in. hint ends the error if it is not running.
-func (s *session) instanceFor(ctx context.Context, cluster api.Cluster, name string,
+func instanceFor(ctx context.Context, s *session, cluster api.Cluster, name string,
 	instance int, hint string) (*api.Allocation, error) {
 	job, task := splitName(name)
 	status, _, err := cluster.Job(ctx, job, api.Query{})

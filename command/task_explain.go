@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"cube/api"
 	"cube/api/wording"
@@ -344,18 +343,4 @@ func printReasons(s *session, f format, t *api.TaskDiagnosis) {
 	if t.More > 0 {
 		s.print(fmt.Sprintf("and %s\n", countOf(t.More, "more running instance")))
 	}
-}
-
-// explainAll formats the reasons for placement failures, one per line.
-func explainAll(explanations []api.Explanation) []string { return explainAt(explanations, time.Time{}) }
-
-// explainAt is like explainAll, but shows times relative to now.
-func explainAt(explanations []api.Explanation, now time.Time) []string {
-	var lines []string
-	for i := range explanations {
-		for _, line := range wording.Explanation(&explanations[i], now) {
-			lines = append(lines, printable(line))
-		}
-	}
-	return lines
 }

@@ -17,7 +17,7 @@ import (
 
 // taskFileArgument returns the file that the user named, or else the working directory's task file or Compose
 // project.
-func (s *session) taskFileArgument(args []string) (sourceFile, error) {
+func taskFileArgument(s *session, args []string) (sourceFile, error) {
 	found, _ := taskFilesIn(".")
 	isProject := isComposeDirectory(".") || (s.Getenv("COMPOSE_FILE") != "" && len(found) == 0)
 	if len(args) > 0 {
@@ -119,3 +119,6 @@ func checkUTF8(name string, source []byte) error {
 	}
 	return nil
 }
+
+// projectFile is the task file that commands read by default.
+const projectFile = "cube.hcl"

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/api/wording"
 )
 
@@ -146,4 +147,17 @@ func versionSource(f format, j *api.Job) string {
 		text = strings.TrimPrefix(text+"; stopped", "; ")
 	}
 	return text
+}
+
+// commitText describes the commit that a version came from. It is empty if there is none.
+func commitText(j *api.Job) string {
+	if j.Source == nil || j.Source.Commit == nil {
+		return ""
+	}
+	c := j.Source.Commit
+	text := fmt.Sprintf("%.7s", c.Hash)
+	if c.Dirty {
+		text += "-dirty"
+	}
+	return text + " " + brief.Text(c.Subject, 50)
 }

@@ -68,7 +68,7 @@ $ cube task logs -alloc 3afe8858`,
 			if allocation != "" {
 				return allocationLogs(ctx, s, cluster, allocation, request)
 			}
-			t, err := s.findTarget(ctx, cluster, s.typedName, preferJob)
+			t, err := findTarget(ctx, s, cluster, s.typedName, preferJob)
 			if err != nil {
 				return err
 			}

@@ -40,7 +40,3 @@ func allocationLogs(ctx context.Context, s *session, cluster api.Cluster, id str
 	}
 	return nil
 }
-
-type nopCloser struct{ io.Writer }
-
-func (nopCloser) Close() error { return nil }

@@ -112,17 +112,7 @@ func TestPlan(t *testing.T) {
 	p = newTerminal(t, c)
 	p.columns, p.rows = 100, 24
 	p.cube(1, "task", "plan", webFile(t))
-	p.shows(green+"+"+reset, red+"-"+reset, yellow+"~"+reset)
-}
-
-// The command at the end of a plan repeats the variables, except sensitive ones.
-func TestPlanRepeatsItsVariables(t *testing.T) {
-	v := variableFlags{values: keyValues{"tag": "1.2", "title": "it's $HOME", "key": "hunter2"},
-		files: stringList{"eu west.vars"}}
-	got := v.repeatFlags(api.Submission{Source: "variable \"tag\" {}\nvariable \"title\" {}\nvariable \"key\" {\n  sensitive = true\n}\n"})
-	if want := ` -var-file 'eu west.vars' -var tag=1.2 -var 'title=it'\''s $HOME'`; got != want {
-		t.Errorf("%s, want %s", got, want)
-	}
+	p.shows(green+"+"+endColor, red+"-"+endColor, yellow+"~"+endColor)
 }
 
 func TestPlanExitCode(t *testing.T) {

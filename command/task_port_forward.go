@@ -108,7 +108,7 @@ func (f *portForwarder) listen(ctx context.Context, bind, ports string) (net.Lis
 func (f *portForwarder) choose(ctx context.Context) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	a, err := f.s.instanceFor(ctx, f.cluster, f.name, f.slot, "")
+	a, err := instanceFor(ctx, f.s, f.cluster, f.name, f.slot, "")
 	if err != nil {
 		return err
 	}

@@ -42,7 +42,7 @@ $ cube task restart -instance 0 -instance 2 shop/cart`,
 			if err != nil {
 				return err
 			}
-			t, err := s.confirmedTarget(ctx, cluster, "restart", yes)
+			t, err := confirmTarget(ctx, s, cluster, "restart", yes)
 			if err != nil {
 				return err
 			}

@@ -50,7 +50,7 @@ $ cube task run -var version=1.28 web.hcl`,
 			o.declareFollow(f)
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
-			input, err := s.taskFileArgument(args)
+			input, err := taskFileArgument(s, args)
 			if err != nil {
 				return err
 			}
@@ -116,5 +116,11 @@ func printRerunHints(ctx context.Context, s *session, cluster api.Cluster, r *ap
 			fmt.Fprintf(s.Stderr, "Job %q has finished, so nothing was run. %s\n", j.Name,
 				rerunHint(s.hintName(j.Name)))
 		}
+	}
+}
+
+func printOrphans(s *session, names []string) {
+	for _, name := range names {
+		fmt.Fprintf(s.Stderr, "Job %q is no longer in any file, and keeps running. To stop it, add -prune\n", name)
 	}
 }

@@ -47,7 +47,7 @@ $ cube task scale worker=2`,
 			if err != nil {
 				return err
 			}
-			t, err := s.findTarget(ctx, cluster, name, preferTask)
+			t, err := findTarget(ctx, s, cluster, name, preferTask)
 			if err != nil {
 				return err
 			}

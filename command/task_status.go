@@ -111,8 +111,8 @@ type jobReport struct {
 
 func jobDetail(ctx context.Context, s *session, cluster api.Cluster, read *readFlags, name string) error {
 	job, task := splitName(name)
-	awaitUsage := s.readUsageAsync(ctx, cluster, api.UsageQuery{Jobs: []string{job}, Stale: read.stale})
-	awaitTimeline := s.readTimelineAsync(ctx, cluster, read, job)
+	awaitUsage := readUsageAsync(ctx, s, cluster, api.UsageQuery{Jobs: []string{job}, Stale: read.stale})
+	awaitTimeline := readTimelineAsync(ctx, s, cluster, read, job)
 	status, err := query(ctx, s, read, func(ctx context.Context, q api.Query) (*api.JobStatus, api.ReadMeta, error) {
 		status, meta, err := cluster.Job(ctx, job, q)
 		if err == nil {
@@ -247,7 +247,7 @@ func orAny(names []string) string {
 
 // readTimelineAsync fetches the job's timeline in the background and returns a function that waits for the result. The
 // result is nil on error.
-func (s *session) readTimelineAsync(ctx context.Context, cluster api.Cluster, read *readFlags,
+func readTimelineAsync(ctx context.Context, s *session, cluster api.Cluster, read *readFlags,
 	job string) func() []*api.EventView {
 	var events []*api.EventView
 	var g errgroup.Group
@@ -272,16 +272,6 @@ func recent(events []*api.EventView) []*api.EventView {
 	return events[max(0, len(events)-recentEvents):]
 }
 
-func printRecent(s *session, f format, events []*api.EventView) {
-	if len(events) == 0 {
-		return
-	}
-	s.section("Recent events")
-	for _, e := range events {
-		s.print(timelineLine(e, f) + "\n")
-	}
-}
-
 // seeAlso suggests related commands for a job or task.
 func seeAlso(s *session, name string, logs bool) {
 	commands := []string{"explain", "timeline"}
@@ -302,3 +292,6 @@ func addTokens(b *block, j *api.Job) {
 		}
 	}
 }
+
+// recentEvents is the number of events shown in the job status output. 'cube task timeline' shows the full list.
+const recentEvents = 5

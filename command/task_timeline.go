@@ -68,15 +68,6 @@ $ cube task timeline -n 10 shop/web`,
 	}
 }
 
-// timelineLine formats a timeline event.
-func timelineLine(e *api.EventView, f format) string {
-	line := formatEventTime(e.At, f.now, f.verbose) + "  " + printable(e.Text)
-	if f.verbose {
-		line += verboseEvent(e)
-	}
-	return line
-}
-
 // filterByTask returns the events for the given task, or all events if task is empty.
 func filterByTask(events []*api.EventView, task string) []*api.EventView {
 	if task == "" {

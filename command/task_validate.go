@@ -30,7 +30,7 @@ prints the jobs in the file with defaults filled in.`,
 			if err := read.check(); err != nil {
 				return err
 			}
-			input, err := s.taskFileArgument(args)
+			input, err := taskFileArgument(s, args)
 			if err != nil {
 				return err
 			}

@@ -158,3 +158,7 @@ func (w *escapingWriter) Close() error {
 	_, err := io.WriteString(w.to, printable(w.partial))
 	return err
 }
+
+type nopCloser struct{ io.Writer }
+
+func (nopCloser) Close() error { return nil }

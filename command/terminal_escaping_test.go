@@ -1,54 +1,50 @@
 package command
 
 import (
-	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
-	"cube/api"
-	"cube/api/attach"
+	"pgregory.net/rapid"
 )
 
-// hostileOutput sets the clipboard, clears the screen and uses an 8-bit control sequence.
-const hostileOutput = "<script>é\x1b]52;c;aGk=\a\x1b[2J\u009b"
-
-const escapedOutput = `<script>é\x1b]52;c;aGk=\a\x1b[2J\u009b`
-
-func TestAttackExecOutput(t *testing.T) {
-	c := execCluster(t)
-	code := 0
-	c.exec = func(_ context.Context, _ *api.Allocation, _ api.ExecRequest, command *attach.Command) (int, error) {
-		for _, b := range []byte(hostileOutput + "\xc2") {
-			command.Stdout.Write([]byte{b})
-		}
-		return code, nil
+func TestTerminalIsGuarded(t *testing.T) {
+	const hostile = "\x1b]0;x\a\u009b\u202e\U000e0001\x1b[2J"
+	var out strings.Builder
+	m := &Meta{Stdout: &out, Size: func() (int, int, bool) { return 80, 24, true }}
+	m.guardTerminals()
+	fmt.Fprint(m.Stdout, red+hostile+"\n")
+	if want := red + printable(hostile) + "\n"; out.String() != want {
+		t.Errorf("got %q, want %q", out.String(), want)
 	}
-	p := newTerminal(t, c)
-	p.cube(0, "task", "exec", "web", "--", "ls")
-	p.shows(hostileOutput) // pipes get the exact bytes
 
-	p.fresh()
-	p.columns, p.rows = 80, 24
-	code = 256
-	p.cube(exitExec, "task", "exec", "web", "--", "ls")
-	p.shows(escapedOutput + `\xc2`)
-	p.complains("invalid exit code 256")
+	out.Reset()
+	_, err := (&readFlags{json: true}).emit(&session{Meta: m}, hostile)
+	var decoded string
+	err = errors.Join(err, json.Unmarshal([]byte(out.String()), &decoded))
+	if err != nil || decoded != hostile {
+		t.Errorf("-json printed %q: %v", out.String(), err)
+	}
 }
 
-func TestAttackLogOutput(t *testing.T) {
-	c := newSample()
-	loggingWeb(c, loggedAt(1, hostileOutput))
-	for _, args := range [][]string{{"task", "logs", "web"}, {"logs", "-alloc", c.allocs[0].ID}} {
-		p := newTerminal(t, c)
-		p.cube(0, args...)
-		p.shows(hostileOutput) // pipes get the exact bytes
-
-		p.fresh()
-		p.columns, p.rows = 80, 24
-		p.cube(0, args...)
-		p.shows(escapedOutput)
-		if strings.Contains(colors.ReplaceAllString(p.stdout.String(), ""), "\x1b") {
-			t.Errorf("%v printed %q", args, p.stdout.String())
+func TestPrintable(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		in := string(rapid.SliceOf(rapid.Byte()).Draw(t, "bytes"))
+		if rapid.Bool().Draw(t, "runes") {
+			in = rapid.String().Draw(t, "text")
 		}
-	}
+		out := printable(in)
+		if !utf8.ValidString(out) {
+			t.Fatalf("%q became %q, which is not UTF-8", in, out)
+		}
+		if i := strings.IndexFunc(out, unsafeRune); i >= 0 {
+			t.Fatalf("%q became %q, which holds a control character at %d", in, out, i)
+		}
+		if printable(out) != out {
+			t.Fatalf("%q is not printed as it is", out)
+		}
+	})
 }

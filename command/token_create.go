@@ -34,12 +34,12 @@ $ cube token create prometheus -role viewer -for 365d > prometheus.token`,
 					return nil, errors.New("-role is required: " + roleChoices)
 				}
 				request.Name = args[0]
-				request.Namespace = s.roleNamespace(request.Namespace)
+				request.Namespace = roleNamespace(s, request.Namespace)
 				t, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.IssuedToken, error) {
 					return c.CreateToken(ctx, request, w)
 				})
 				if err == nil {
-					s.noteLockOut(ctx, c, request.Role, request.Namespace)
+					noteLockOut(ctx, s, c, request.Role, request.Namespace)
 				}
 				return t, err
 			},

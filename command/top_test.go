@@ -225,7 +225,7 @@ func TestTopOnATerminal(t *testing.T) {
 			}
 		}
 		ended := make(chan int)
-		go func() { ended <- m.Run([]string{"top"}) }()
+		go func() { ended <- Run(m, []string{"top"}) }()
 		sees("n3") // only changes are written, so wait for new text
 		sees("shop")
 		close(joining.joined)

@@ -45,7 +45,7 @@ $ cube ui -code`,
 			if err != nil {
 				return err
 			}
-			return s.openUI(ctx, o, page)
+			return openUI(ctx, s, o, page)
 		},
 	}
 }
@@ -76,7 +76,7 @@ func (o *uiOptions) page(args []string) (string, error) {
 	return "/ui/", nil
 }
 
-func (s *session) openUI(ctx context.Context, o uiOptions, page string) error {
+func openUI(ctx context.Context, s *session, o uiOptions, page string) error {
 	cluster, err := s.cluster()
 	if err != nil {
 		return err
@@ -88,7 +88,7 @@ func (s *session) openUI(ctx context.Context, o uiOptions, page string) error {
 		return failed(err, "signing in")
 	}
 	if o.code {
-		s.printCode("Created a code for "+printable(code.Name), code)
+		printCode(s, "Created a code for "+printable(code.Name), code)
 		return nil
 	}
 	var direct string
@@ -101,7 +101,7 @@ func (s *session) openUI(ctx context.Context, o uiOptions, page string) error {
 		}
 	}
 	if direct != "" && o.port == 0 {
-		s.showLink(ctx, o, direct, page, code)
+		showLink(ctx, s, o, direct, page, code)
 		return nil
 	}
 	l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", o.port))
@@ -115,14 +115,14 @@ func (s *session) openUI(ctx context.Context, o uiOptions, page string) error {
 	}
 	proxy := newUIProxy(rest.NewServerTransport(code.Pin, append(servers, code.Address)))
 	return proxy.run(ctx, l, s.Stderr, func() {
-		s.showLink(ctx, o, l.Addr().String(), page, code)
+		showLink(ctx, s, o, l.Addr().String(), page, code)
 		fmt.Fprintln(s.Stderr, "Keep this command running while you use the UI. Press Ctrl-C to sign out")
 	})
 }
 
 // showLink prints the browser sign-in link and opens it if possible. The code goes in the URL fragment, which browsers
 // never send to a server.
-func (s *session) showLink(ctx context.Context, o uiOptions, address, page string, code *api.IssuedToken) {
+func showLink(ctx context.Context, s *session, o uiOptions, address, page string, code *api.IssuedToken) {
 	link := "http://" + address + page + "#code=" + url.QueryEscape(code.Secret)
 	lifetime := code.Expires.Sub(code.CreatedAt)
 	fmt.Fprintf(s.Stderr, "This link signs you in as %s. It can be used once and expires in %s:\n",
@@ -144,7 +144,7 @@ func (s *session) showLink(ctx context.Context, o uiOptions, address, page strin
 }
 
 // printCode prints a code for the sign-in page. Only the code goes to standard output.
-func (s *session) printCode(intro string, code *api.IssuedToken) {
+func printCode(s *session, intro string, code *api.IssuedToken) {
 	where := "on the web UI's sign-in page"
 	if code.UI != "" {
 		where = "at " + printable(code.UI)

@@ -42,7 +42,7 @@ func newUsage(report *api.UsageReport) usage {
 }
 
 // readUsageAsync is like readUsage, but reads in the background. The function it returns waits for the result.
-func (s *session) readUsageAsync(ctx context.Context, cluster api.Cluster, q api.UsageQuery) func() usage {
+func readUsageAsync(ctx context.Context, s *session, cluster api.Cluster, q api.UsageQuery) func() usage {
 	reply := make(chan usage, 1)
 	go func() { reply <- readUsage(ctx, cluster, q) }()
 	return func() usage {

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"cube/api"
+	"cube/internal/protocol/identity"
 	"cube/jobspec"
 )
 
@@ -37,7 +38,7 @@ func (v *variableFlags) declare(f *flag.FlagSet) {
 
 // complete adds the namespace, and the files that the named task file refers to.
 func (v *variableFlags) complete(s *session, sub *api.Submission, name string) (err error) {
-	s.warnAboutTokens(sub.FileName, []byte(sub.Source))
+	warnAboutTokens(s.Meta, sub.FileName, []byte(sub.Source))
 	sub.Namespace = s.general.namespace
 	if strings.Contains(sub.Source, "file") { // Otherwise skip parsing, which is slow for large files.
 		sub.Files, err = jobspec.ReadFiles(*sub, v.project.reader(sub.FileName))
@@ -45,7 +46,7 @@ func (v *variableFlags) complete(s *session, sub *api.Submission, name string) (
 			return failed(err, "reading %q", name)
 		}
 	}
-	return s.checkFileNamespaces(*sub)
+	return checkFileNamespaces(s, *sub)
 }
 
 func (v *variableFlags) taskFileSubmission(s *session, file sourceFile) (api.Submission, error) {
@@ -132,4 +133,28 @@ func (v *variableFlags) readVariables(path string) (map[string]string, error) {
 		return nil, fmt.Errorf("the file is too large: the limit is %d bytes", api.MaxSourceBytes)
 	}
 	return jobspec.ParseVariables(b, path)
+}
+
+// checkFileNamespaces returns an error if any job in the file has a namespace that conflicts with -namespace.
+func checkFileNamespaces(s *session, sub api.Submission) error {
+	if !s.general.explicitNamespace || api.IsPreview(sub.Namespace) { // The servers confine a preview.
+		return nil
+	}
+	file, err := jobspec.ParseSubmission(sub)
+	for i := 0; err == nil && i < len(file.Jobs); i++ {
+		err = s.checkNamespaceFlag(file.Jobs[i].Name)
+	}
+	if err != nil {
+		return failed(err, "validating %q", sub.FileName)
+	}
+	return nil
+}
+
+// warnAboutTokens prints a warning for each line of a task file that contains a token.
+func warnAboutTokens(m *Meta, name string, source []byte) {
+	for i, line := range strings.Split(string(source), "\n") {
+		if identity.ContainsToken(line) {
+			fmt.Fprintf(m.Stderr, "Warning: %s:%d: anyone who can view this job can read this Cube token: use a secret instead\n", printable(name), i+1)
+		}
+	}
 }

@@ -9,8 +9,8 @@ import (
 	"cube/api"
 )
 
-// volumeName splits a volume argument such as shop:db. The namespace is "" if the user hasn't selected one.
-func (s *session) volumeName(arg string) (namespace, name string, err error) {
+// splitVolumeName splits a volume argument such as shop:db. The namespace is "" if the user hasn't selected one.
+func splitVolumeName(s *session, arg string) (namespace, name string, err error) {
 	if !strings.Contains(arg, ":") {
 		return s.general.namespace, arg, nil
 	}
@@ -21,11 +21,11 @@ func (s *session) volumeName(arg string) (namespace, name string, err error) {
 
 // resolveVolume returns a volume's full name, without a namespace prefix. It also checks that the volume is available
 // to the selected namespace on the given node. An empty node matches any node. A host path stays as it is.
-func (s *session) resolveVolume(ctx context.Context, cluster api.Cluster, node, arg string) (string, error) {
+func resolveVolume(ctx context.Context, s *session, cluster api.Cluster, node, arg string) (string, error) {
 	if strings.HasPrefix(arg, "/") {
 		return arg, nil
 	}
-	namespace, name, err := s.volumeName(arg)
+	namespace, name, err := splitVolumeName(s, arg)
 	if err != nil {
 		return "", err
 	}
@@ -48,7 +48,7 @@ func (s *session) resolveVolume(ctx context.Context, cluster api.Cluster, node, 
 // changeVolume sends a request about the volume that arg means.
 func changeVolume[R, T any](ctx context.Context, s *session, c api.Cluster, node, arg string,
 	send func(context.Context, string, R, api.WriteMeta) (*T, error), request R) (*T, error) {
-	name, err := s.resolveVolume(ctx, c, node, arg)
+	name, err := resolveVolume(ctx, s, c, node, arg)
 	if err != nil {
 		return nil, err
 	}
@@ -80,7 +80,7 @@ func usableIn(v *api.VolumeView, namespace string) bool {
 }
 
 // explainShared replaces the error of a volume command that was given the name of a shared directory.
-func (s *session) explainShared(ctx context.Context, name string, failure error) error {
+func explainShared(ctx context.Context, s *session, name string, failure error) error {
 	if code := api.CodeOf(failure); code != api.CodeNotFound && code != api.CodeInvalid { // There may be no store.
 		return failure
 	}
@@ -111,6 +111,6 @@ func explainSharedOnError(c *command) {
 		if err == nil || len(args) == 0 {
 			return err
 		}
-		return s.explainShared(ctx, args[0], err)
+		return explainShared(ctx, s, args[0], err)
 	}
 }

@@ -35,8 +35,8 @@ func declareBackupMoment(f *flag.FlagSet, m *Meta, of *api.VolumeBackupSelector)
 
 // backupVolumeName adds the selected namespace to a volume argument. The leader resolves short names, because the
 // volume may only exist in the stores.
-func (s *session) backupVolumeName(arg string) (string, error) {
-	namespace, name, err := s.volumeName(arg)
+func backupVolumeName(s *session, arg string) (string, error) {
+	namespace, name, err := splitVolumeName(s, arg)
 	switch {
 	case err == nil && name == "":
 		return "", errors.New("the volume name is empty")
@@ -51,7 +51,7 @@ func onVolumeBackups(read *readFlags, action string,
 	run func(ctx context.Context, s *session, c api.Cluster, name string, rest []string) error,
 ) func(context.Context, *session, []string) error {
 	return onCluster(read, action, func(ctx context.Context, s *session, c api.Cluster, args []string) error {
-		name, err := s.backupVolumeName(args[0])
+		name, err := backupVolumeName(s, args[0])
 		if err != nil {
 			return err
 		}
@@ -174,7 +174,7 @@ $ cube volume backup list db-data`,
 func listVolumeBackups(ctx context.Context, s *session, c api.Cluster, args []string,
 	of api.VolumeBackupSelector) (*api.VolumeBackupList, error) {
 	if len(args) > 0 {
-		name, err := s.backupVolumeName(args[0])
+		name, err := backupVolumeName(s, args[0])
 		if err != nil {
 			return nil, err
 		}
@@ -311,7 +311,7 @@ func (o *backupGetFlags) download(ctx context.Context, s *session, c api.Cluster
 }
 
 func (o *backupGetFlags) readStore(ctx context.Context, s *session, volume string) error {
-	name, err := s.backupVolumeName(volume)
+	name, err := backupVolumeName(s, volume)
 	if err != nil {
 		return err
 	}

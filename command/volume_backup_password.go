@@ -65,7 +65,7 @@ $ cube volume backup password -recovery-key key.txt "$RESTIC_REPOSITORY"`,
 
 func askForPasswords(ctx context.Context, s *session, volume string,
 	of api.VolumeBackupSelector) ([]api.VolumeRepository, error) {
-	name, err := s.backupVolumeName(volume)
+	name, err := backupVolumeName(s, volume)
 	if err != nil {
 		return nil, err
 	}

@@ -27,7 +27,7 @@ $ cube volume create -node n1 db-data_shop`,
 		},
 		run: readAndShow(&read, "creating volume %q", func(ctx context.Context, s *session, c api.Cluster,
 			args []string) (*api.VolumeView, error) {
-			namespace, name, err := s.volumeName(args[0])
+			namespace, name, err := splitVolumeName(s, args[0])
 			if err != nil {
 				return nil, err
 			}

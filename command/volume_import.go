@@ -61,10 +61,10 @@ $ cube volume import -node n2 uploads_shop ./uploads`,
 
 // importTarget returns the full name of a volume that need not exist.
 func importTarget(ctx context.Context, s *session, cluster api.Cluster, arg string) (string, error) {
-	if name, err := s.resolveVolume(ctx, cluster, "", arg); api.CodeOf(err) != api.CodeNotFound {
+	if name, err := resolveVolume(ctx, s, cluster, "", arg); api.CodeOf(err) != api.CodeNotFound {
 		return name, err
 	}
-	namespace, name, err := s.volumeName(arg)
+	namespace, name, err := splitVolumeName(s, arg)
 	if err != nil {
 		return "", err
 	}
@@ -97,7 +97,7 @@ func (v *volumeImport) run(ctx context.Context, name string, to api.VolumeLocati
 		return err
 	}
 	m := newMonitor(v.s, v.cluster, timeoutFlag{}, false)
-	m.screen.log(true, printable(fmt.Sprintf("Importing %s into volume %s on %s", v.source.name, name, move.ToName)))
+	m.log(true, printable(fmt.Sprintf("Importing %s into volume %s on %s", v.source.name, name, move.ToName)))
 	if err := v.upload(ctx, move); err != nil {
 		v.abandon(ctx, m, move)
 		return fmt.Errorf("%w. Nothing was changed", err)
@@ -108,10 +108,10 @@ func (v *volumeImport) run(ctx context.Context, name string, to api.VolumeLocati
 	case move.Failure != "":
 		return fmt.Errorf("%s. Nothing was changed", move.Failure)
 	case !move.Ended():
-		m.screen.log(true, printable(restoreResult(move)))
+		m.log(true, printable(restoreResult(move)))
 		return ctx.Err()
 	}
-	m.screen.log(true, printable(fmt.Sprintf("Imported %s into volume %s", wording.Size(v.bytes), name)))
+	m.log(true, printable(fmt.Sprintf("Imported %s into volume %s", wording.Size(v.bytes), name)))
 	logUndoHints(ctx, m, v.cluster, move)
 	return nil
 }

@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"crypto/rand"
 	"io"
 	"os"
 	"strings"
@@ -123,45 +124,20 @@ func TestAbandonedImportUnlocksTheVolume(t *testing.T) {
 
 func TestExternalVolumeNeedsConsentOnce(t *testing.T) {
 	withCluster(t, 1, func(u user) {
-		check := func(consent ...string) error {
-			s := u.session()
-			s.general.consent.Loss = consent
-			return checkExistingData(u.t.Context(), s, u.c.Up(), api.Submission{Source: rowsJob}, formerProject{
-				name: "app", volumes: map[string]string{"rows": helperName()}, external: map[string]bool{"rows": true}})
-		}
-		if err := check(); err == nil || !strings.HasSuffix(err.Error(), "-accept-loss rows_app") {
-			u.t.Errorf("without consent: %v", err)
-		}
-		if err := check("rows_app"); err != nil {
-			u.t.Error(err)
-		}
-		u.runs(0, rowsJob)
-		if err := check(); err != nil {
-			u.t.Error(err)
-		}
+		missing := "missing-" + strings.ToLower(rand.Text())
+		d := seedDir{u, u.t.TempDir()}
+		d.write("compose.yaml", "{name: app, services: {db: {image: a, volumes: ['rows:/rows']}}, "+
+			"volumes: {rows: {external: true, name: "+missing+"}}}")
+		u.types(1, "run", d.dir)
+		u.complains("-accept-loss " + missing + "_app\n")
+		u.types(0, "run", "-detach", "-accept-loss", missing+"_app", d.dir)
+		u.types(0, "run", "-detach", d.dir)
 		u.types(0, "stop", "-purge", "app")
-		if err := check(); err != nil {
-			u.t.Error(err)
-		}
+
+		// The cluster has no Docker, so a task file has to stand in for the project until the volume is in use.
+		d.write("app.hcl", strings.ReplaceAll(rowsJob, `= "rows"`, `= "`+missing+`"`))
+		u.types(0, "run", d.dir+"/app.hcl")
+		u.types(0, "stop", "-purge", "app")
+		u.types(0, "run", "-detach", d.dir)
 	})
-}
-
-func TestMountOverlaps(t *testing.T) {
-	for source, want := range map[string]bool{"/srv/app": true, "/srv": true, "/srv/app/db": true,
-		"/host_mnt/srv/app": true, "/srv/app2": false, "/": false, "": false} {
-		if got := (localMount{Source: source}).overlaps("/srv/app"); got != want {
-			t.Errorf("%q: got %t", source, got)
-		}
-	}
-}
-
-func TestMaskingWriter(t *testing.T) {
-	var out strings.Builder
-	w := newMaskingWriter(&out, map[string]string{"a": "hunter2", "b": "1"})
-	io.WriteString(w, "#1 RUN login hun")
-	io.WriteString(w, "ter2\nhunter2")
-	w.flush()
-	if out.String() != "#1 RUN login <sensitive>\n<sensitive>" {
-		t.Errorf("got %q", &out)
-	}
 }

@@ -5,18 +5,11 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"slices"
 	"strings"
-	"time"
 
 	"cube/api"
 	"cube/api/wording"
-	"cube/internal/lib/signal"
 )
-
-// cleanupWait is how long to wait for a node to delete leftover data after a move. The wait is bounded because the node
-// may be down.
-const cleanupWait = 5 * time.Second
 
 // volumeMoveFlags holds the flags for 'cube volume move'.
 type volumeMoveFlags struct {
@@ -74,7 +67,7 @@ $ cube volume move -cancel db-data`,
 				return err
 			}
 			for i, arg := range names {
-				name, err := s.resolveVolume(ctx, cluster, o.From, arg)
+				name, err := resolveVolume(ctx, s, cluster, o.From, arg)
 				if err != nil {
 					return failed(err, "moving volume %q", arg)
 				}
@@ -110,7 +103,7 @@ func moveVolumes(ctx context.Context, s *session, cluster api.Cluster, o *volume
 		if o.cancel {
 			verb = "Cancelled the move of"
 		}
-		m.screen.log(true, printable(verb+" volume "+name+" "+moveDirection(move)))
+		m.log(true, printable(verb+" volume "+name+" "+moveDirection(move)))
 		moves = append(moves, move)
 	}
 	ctx, stop := s.Interrupt(ctx)
@@ -131,47 +124,10 @@ func moveVolumes(ctx context.Context, s *session, cluster api.Cluster, o *volume
 	return result
 }
 
-// followVolumeMove displays progress until the outcome of the move is known or ctx is done. It updates move in place.
-func followVolumeMove(ctx context.Context, m *monitor, cluster api.Cluster, move *api.VolumeMove) error {
-	last, offline := "", false
-	for index := uint64(0); !move.Ended(); {
-		q := api.Query{Index: index, Wait: cleanupWait}
-		// A restored volume is only in place once the restore has ended.
-		working := move.Undecided() || (move.Backup != nil && move.Stage == api.MoveSwitched)
-		if working && index > 0 {
-			q.Wait = watchWait
-			// Print one line per 5% of progress, regardless of how long the copy takes.
-			if step := fmt.Sprint(move.Stage, 20*move.Copied/max(move.Total, 1)); step != last {
-				m.screen.log(false, printable(move.Volume.Name+": "+volumeMoveText(move)))
-				last = step
-			}
-		}
-		all, meta, err := cluster.ListVolumeMoves(ctx, q)
-		switch {
-		case ctx.Err() != nil, !working && meta.Index == index:
-			return nil
-		case err != nil && !api.IsTransient(err):
-			return err
-		}
-		index = meta.Index // After an error the index is 0, so the next query returns immediately.
-		offline = m.reportConnection(offline, err)
-		if err != nil {
-			signal.Pause(ctx, retryPause) // Cancellation is handled by the enclosing loop.
-			continue
-		}
-		i := slices.IndexFunc(all, func(other *api.VolumeMove) bool { return other.ID == move.ID })
-		if i < 0 {
-			return api.Errorf(api.CodeNotFound, "the move no longer exists. See 'cube volume list'")
-		}
-		*move = *all[i]
-	}
-	return nil
-}
-
 // printMoveResult prints the result of a move.
 func printMoveResult(ctx context.Context, m *monitor, cluster api.Cluster, move *api.VolumeMove) {
 	log := func(heading bool, format string, args ...any) {
-		m.screen.log(heading, printable(fmt.Sprintf(format, args...)))
+		m.log(heading, printable(fmt.Sprintf(format, args...)))
 	}
 	name := move.Volume.Name
 	switch {
@@ -203,29 +159,4 @@ func moveDirection(m *api.VolumeMove) string {
 		return fmt.Sprintf("from backup %.8s to %s", m.Backup.ID, m.ToName)
 	}
 	return "from " + m.FromName + " to " + m.ToName
-}
-
-// volumeMoveText describes an in-progress move.
-func volumeMoveText(m *api.VolumeMove) string {
-	switch {
-	case m.Stage == api.MoveStopping:
-		return "waiting for instances to stop using the volume"
-	case m.Stage == api.MoveSwitched && m.Backup != nil:
-		return "copied, waiting for " + m.ToName + " to put the files in place"
-	case m.Stage == api.MoveSwitched:
-		return "copied, waiting for " + m.FromName + " to delete the original"
-	case m.Stage == api.MoveReverting:
-		return "failed (" + wording.Reason(m.Failure) + "), waiting for " + m.ToName + " to delete the copy"
-	case m.IsImport():
-		return "storing the imported files"
-	case m.Backup != nil && m.Backup.Source != api.FromBackup:
-		return "preparing the copy"
-	case m.Stage == api.MoveChecking && m.Total == 0:
-		return "reading the backup"
-	case m.Total == 0:
-		return "copying"
-	case m.Backup != nil && m.Stage == api.MoveCopying && m.Copied == m.Total:
-		return "switching to the restored files"
-	}
-	return fmt.Sprintf("copying, %d%% of %s", 100*m.Copied/m.Total, wording.Size(m.Total))
 }

@@ -183,3 +183,28 @@ func volumeSource(v *api.VolumeView) string {
 	}
 	return "created by " + cmp.Or(v.Made.By, "unknown")
 }
+
+// volumeMoveText describes an in-progress move.
+func volumeMoveText(m *api.VolumeMove) string {
+	switch {
+	case m.Stage == api.MoveStopping:
+		return "waiting for instances to stop using the volume"
+	case m.Stage == api.MoveSwitched && m.Backup != nil:
+		return "copied, waiting for " + m.ToName + " to put the files in place"
+	case m.Stage == api.MoveSwitched:
+		return "copied, waiting for " + m.FromName + " to delete the original"
+	case m.Stage == api.MoveReverting:
+		return "failed (" + wording.Reason(m.Failure) + "), waiting for " + m.ToName + " to delete the copy"
+	case m.IsImport():
+		return "storing the imported files"
+	case m.Backup != nil && m.Backup.Source != api.FromBackup:
+		return "preparing the copy"
+	case m.Stage == api.MoveChecking && m.Total == 0:
+		return "reading the backup"
+	case m.Total == 0:
+		return "copying"
+	case m.Backup != nil && m.Stage == api.MoveCopying && m.Copied == m.Total:
+		return "switching to the restored files"
+	}
+	return fmt.Sprintf("copying, %d%% of %s", 100*m.Copied/m.Total, wording.Size(m.Total))
+}

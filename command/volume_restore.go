@@ -6,11 +6,9 @@ import (
 	"flag"
 	"fmt"
 	"strings"
-	"time"
 
 	"cube/api"
 	"cube/api/wording"
-	"cube/internal/lib/signal"
 )
 
 // restoreWaitFlags holds the flags that 'cube volume restore' shares with 'cube volume recover'.
@@ -89,13 +87,13 @@ func (o *volumeRestoreFlags) restore(ctx context.Context, s *session, c api.Clus
 func (o *restoreWaitFlags) follow(ctx context.Context, s *session, c api.Cluster, move *api.VolumeMove,
 	from string) error {
 	m := newMonitorFor(s, c, &o.read)
-	m.screen.log(true, printable(fmt.Sprintf("Restoring volume %s to %s from %s", move.Volume.Name, move.ToName, from)))
+	m.log(true, printable(fmt.Sprintf("Restoring volume %s to %s from %s", move.Volume.Name, move.ToName, from)))
 	defer s.printWarnings(move.Warnings)
 	if !o.detach {
 		if err := followVolumeMove(ctx, m, c, move); err != nil {
 			return err
 		}
-		m.screen.log(true, printable(restoreResult(move)))
+		m.log(true, printable(restoreResult(move)))
 		logUndoHints(ctx, m, c, move)
 		if err := awaitReplay(ctx, s, m, c, move); err != nil {
 			return err
@@ -107,60 +105,13 @@ func (o *restoreWaitFlags) follow(ctx context.Context, s *session, c api.Cluster
 	return exitCode(exitNotPlaced)
 }
 
-// awaitReplay waits until a restored database accepts connections. That may take long, but only while it runs.
-func awaitReplay(ctx context.Context, s *session, m *monitor, c api.Cluster, move *api.VolumeMove) error {
-	const interval, patience = 500 * time.Millisecond, time.Minute
-	if move.Backup.Replay == "" || move.Failure != "" || !move.Ended() {
-		return nil
-	}
-	defer s.showWork(ctx, "waiting for PostgreSQL to start and replay its log")()
-	for down := time.Duration(0); down < patience; {
-		volumes, _, err := c.ListVolumes(ctx, api.Query{Prefix: move.Volume.Name})
-		v, log := restoredLog(volumes, move)
-		switch {
-		case err != nil:
-			down += interval
-		case log == nil:
-			m.screen.log(true, "PostgreSQL replays the log when it starts")
-			return nil
-		case !log.Starting:
-			m.screen.log(true, "PostgreSQL has replayed the log, and accepts connections")
-			return nil
-		case log.Error != "":
-			return errors.New("the files are restored, but Cube can't connect to the database: " + log.Error)
-		case len(v.Claims) == 0 || v.Claims[0].Phase != api.PhaseRunning:
-			down += interval
-		}
-		if !signal.Pause(ctx, interval) {
-			return nil
-		}
-	}
-	m.screen.log(true, printable("The database is not running yet. See 'cube task status "+move.Backup.Job+"'"))
-	return nil
-}
-
-// restoredLog returns nil unless a running job asks for continuous backups of the volume.
-func restoredLog(volumes []*api.VolumeView, move *api.VolumeMove) (_ *api.VolumeView, log *api.LogBackupStatus) {
-	for _, v := range volumes {
-		if v.Name == move.Volume.Name && v.NodeID == move.To {
-			for _, store := range v.Backups {
-				if store.Every > 0 && store.Stopped.IsZero() && (log == nil || log.Starting) {
-					log = store.Log
-				}
-			}
-			return v, log
-		}
-	}
-	return nil, nil
-}
-
 // logUndoHints says how to get back the data that a move has replaced.
 func logUndoHints(ctx context.Context, m *monitor, c api.Cluster, move *api.VolumeMove) {
 	volumes, _, _ := c.ListVolumes(ctx, api.Query{Prefix: move.Volume.Name}) // 'cube volume list' says the same.
 	for _, v := range volumes {
 		for _, t := range v.Trash {
 			if t.Move == move.ID {
-				m.screen.log(false, printable(undoHint(&t)))
+				m.log(false, printable(undoHint(&t)))
 			}
 		}
 	}

@@ -23,7 +23,7 @@ Shows a volume and the instances that use it. If multiple nodes have a volume wi
 		flags:   read.declare,
 		run: readAndShow(&read, "reading volume %q", func(ctx context.Context, s *session, c api.Cluster,
 			args []string) ([]*api.VolumeView, error) {
-			namespace, name, err := s.volumeName(args[0])
+			namespace, name, err := splitVolumeName(s, args[0])
 			if err != nil {
 				return nil, err
 			}

@@ -281,3 +281,12 @@ func unmetOutcome(summary string, reasons ...string) outcome {
 
 // log prints a line that stays on the screen. If heading is true, the line starts a new section.
 func (m *monitor) log(heading bool, text string) { m.screen.log(heading, text) }
+
+// newMonitorFor returns a monitor that leaves standard output to the data, if the user has asked for that.
+func newMonitorFor(s *session, c api.Cluster, r *readFlags) *monitor {
+	m := newMonitor(s, c, timeoutFlag{}, false)
+	if r.printsData() {
+		m.screen = &plainScreen{out: s.Stderr, now: s.Now}
+	}
+	return m
+}

@@ -101,7 +101,7 @@ func (o *operator) cube(line string) screen {
 			return context.WithTimeout(ctx, patience+o.extraPatience)
 		},
 	}
-	code := meta.Run(strings.Fields(line))
+	code := command.Run(meta, strings.Fields(line))
 	mu.Lock() // A request that the command has abandoned may still be ending.
 	defer mu.Unlock()
 	s.code, s.out, s.err = code, out.String(), err.String()

@@ -151,7 +151,7 @@ func TestProjectFiles(t *testing.T) {
 		`ociarchive\.(PackArtifact|WriteFile)|filecopy\.OpenLocal|outbound\.Read.*|openFile|readKeyFile)$`)
 	// These only open the system's files, the user's settings, and paths from the command line.
 	exempt := strings.Fields(`agent_reload.go certificate_set.go credential_precedence.go file_io.go login_file.go
-		open_browser.go operator_backup_restore.go restore_recovery_key_input.go task_cp.go
+		open_browser.go operator_backup_restore.go recovery_key_flag.go task_cp.go
 		task_dispatch.go import_source.go settings_file.go`)
 	for _, s := range tree(t) {
 		if s.test || !within(s.pkg, "command") || s.pkg == "command/project" ||

@@ -2,18 +2,13 @@ package command
 
 import (
 	"context"
-	"flag"
 	"fmt"
 
 	"cube/api"
 )
 
-func acceptHostAccessVar(f *flag.FlagSet, names *[]string) {
-	f.Func("accept-host-access", "`Name` of a Compose project that may get new host access, or of a namespace that may get it although that locks others out. Only needed for the run that adds it. Can be repeated.", appendNames(names))
-}
-
 // noteLockOut names the namespaces in which a role that was just given can only look.
-func (s *session) noteLockOut(ctx context.Context, c api.Cluster, role api.AccessRole, namespace string) {
+func noteLockOut(ctx context.Context, s *session, c api.Cluster, role api.AccessRole, namespace string) {
 	p := api.Permissions{Grants: []api.Grant{{Role: role, Namespace: namespace}}}
 	if !p.LosesToHostAccess(namespace) {
 		return

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -11,25 +10,6 @@ import (
 
 	"cube/api"
 )
-
-func TestTerminalIsGuarded(t *testing.T) {
-	const hostile = "\x1b]0;x\a\u009b\u202e\U000e0001\x1b[2J"
-	var out strings.Builder
-	m := &Meta{Stdout: &out, Size: func() (int, int, bool) { return 80, 24, true }}
-	m.guardTerminals()
-	fmt.Fprint(m.Stdout, red+hostile+"\n")
-	if want := red + printable(hostile) + "\n"; out.String() != want {
-		t.Errorf("got %q, want %q", out.String(), want)
-	}
-
-	out.Reset()
-	_, err := (&readFlags{json: true}).emit(&session{Meta: m}, hostile)
-	var decoded string
-	err = errors.Join(err, json.Unmarshal([]byte(out.String()), &decoded))
-	if err != nil || decoded != hostile {
-		t.Errorf("-json printed %q: %v", out.String(), err)
-	}
-}
 
 func TestBuildStaysInRepository(t *testing.T) {
 	repository, outside := t.TempDir(), t.TempDir()

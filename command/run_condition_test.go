@@ -88,10 +88,3 @@ func TestAFailedDeploymentIsExplained(t *testing.T) {
 		}
 	}
 }
-
-func TestOutputIsIndented(t *testing.T) {
-	if got, want := tailText([]string{"  -listen address", "\taddress \x1b[1mto \x1b[2Jserve"}, ""),
-		"      -listen address\n        address to \\x1b[2Jserve\n"; got != want {
-		t.Errorf("%q", got)
-	}
-}
