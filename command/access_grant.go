@@ -9,15 +9,17 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/command/cli"
+	"cube/command/show"
 )
 
-func newAccessGrant(m *Meta) *command {
-	var read readFlags
+func newAccessGrant(m *cli.Meta) *cli.Command {
+	var read cli.ReadFlags
 	var r api.GrantRequest
-	return &command{
-		meta: m, name: "access grant", args: "<who> <role>", min: 2, max: 2,
-		synopsis: "Grant a role to a user",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "access grant", Args: "<who> <role>", Min: 2, Max: 2,
+		Synopsis: "Grant a role to a user",
+		Description: `
 Grants a role to a person (alice), a token (token:ci) or a server's local user (unix:bob). A local user only has the
 role on the server that you run the command on. To choose another server, use unix:bob@<server>.
 
@@ -29,51 +31,51 @@ commands in instances and set secrets. An operator can also use raw_exec and hos
 audit log. An admin can do everything. In a namespace with host access, only these two can change or enter anything.
 
 Granting the same role again replaces its expiry time.`,
-		example: `
+		Example: `
 $ cube access grant unix:bob viewer
 $ cube access grant alice developer -namespace shop -for 8h
 $ cube access grant work:groups=dev developer -namespace shop`,
-		flags: func(f *flag.FlagSet) {
+		Flags: func(f *flag.FlagSet) {
 			declareGrantNamespace(f, &r.Namespace, roleNamespaceUsage)
-			f.Var((*lifetimeFlag)(&r.For), "for", "Revoke the role after this `duration`, such as 8h or 30d.")
-			read.declareData(f)
+			f.Var((*cli.LifetimeFlag)(&r.For), "for", "Revoke the role after this `duration`, such as 8h or 30d.")
+			read.DeclareData(f)
 		},
-		run: func(ctx context.Context, s *session, args []string) error {
+		Run: func(ctx context.Context, s *cli.Session, args []string) error {
 			r.Who, r.Role = args[0], api.AccessRole(args[1])
 			r.Namespace = roleNamespace(s, r.Namespace)
-			if err := read.check(); err != nil {
+			if err := read.Check(); err != nil {
 				return err
 			}
 			if err := r.Check(); err != nil {
 				return err
 			}
-			cluster, err := s.cluster()
+			cluster, err := s.Cluster()
 			if err != nil {
 				return err
 			}
-			g, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Grant, error) {
+			g, err := cli.Write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Grant, error) {
 				return cluster.GrantRole(ctx, r, w)
 			})
 			if err != nil {
-				return failed(err, "granting the role")
+				return cli.Failed(err, "granting the role")
 			}
-			noteLockOut(ctx, s, cluster, r.Role, r.Namespace)
-			if done, err := read.emit(s, g); done {
+			show.LockOutNote(ctx, s, cluster, r.Role, r.Namespace)
+			if done, err := read.Emit(s, g); done {
 				return err
 			}
-			s.print(printable(fmt.Sprintf("Granted %s the role %s", g.Who, grantText(s, *g))) + "\n")
+			s.Print(cli.Printable(fmt.Sprintf("Granted %s the role %s", g.Who, grantText(s, *g))) + "\n")
 			return nil
 		},
 	}
 }
 
-const roleNamespaceUsage = "Limit the role to this `namespace`. Default: the " + namespaceVariable +
+const roleNamespaceUsage = "Limit the role to this `namespace`. Default: the " + cli.NamespaceVariable +
 	" environment variable, or all namespaces if it is not set."
 
 // roleNamespace returns the namespace for a new role. Revocations don't call this function, because a stray
 // CUBE_NAMESPACE could cause them to miss a role.
-func roleNamespace(s *session, flagValue string) string {
-	return cmp.Or(flagValue, s.Getenv(namespaceVariable))
+func roleNamespace(s *cli.Session, flagValue string) string {
+	return cmp.Or(flagValue, s.Getenv(cli.NamespaceVariable))
 }
 
 // declareGrantNamespace declares the -namespace flag for grants. It rejects an empty value, so that an unset shell
@@ -88,7 +90,7 @@ func declareGrantNamespace(f *flag.FlagSet, namespace *string, usage string) {
 	})
 }
 
-func grantText(s *session, g api.Grant) string {
+func grantText(s *cli.Session, g api.Grant) string {
 	if g.Expires.IsZero() {
 		return g.Summary()
 	}

@@ -8,24 +8,25 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/command/cli"
 )
 
-func newAccessList(m *Meta) *command {
-	var read readFlags
+func newAccessList(m *cli.Meta) *cli.Command {
+	var read cli.ReadFlags
 	var namespace string
-	return &command{
-		meta: m, name: "access list",
-		synopsis: "List role grants",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "access list",
+		Synopsis: "List role grants",
+		Description: `
 Lists all grants. On each server, root and the user who started the agent are administrators without a grant.`,
-		example: "$ cube access list -namespace shop",
-		flags: func(f *flag.FlagSet) {
+		Example: "$ cube access list -namespace shop",
+		Flags: func(f *flag.FlagSet) {
 			declareGrantNamespace(f, &namespace, "Only list grants that apply to this `namespace`.")
-			read.declare(f)
+			read.Declare(f)
 		},
-		run: readAndShow(&read, "listing grants", func(ctx context.Context, s *session, c api.Cluster,
+		Run: cli.ReadAndShow(&read, "listing grants", func(ctx context.Context, s *cli.Session, c api.Cluster,
 			_ []string) ([]api.Grant, error) {
-			all, err := query(ctx, s, &read, c.ListGrants)
+			all, err := cli.Query(ctx, s, &read, c.ListGrants)
 			return slices.DeleteFunc(all, func(g api.Grant) bool {
 				return namespace != "" && !g.Allows(api.CapRead, namespace)
 			}), err
@@ -33,25 +34,25 @@ Lists all grants. On each server, root and the user who started the agent are ad
 	}
 }
 
-func printGrants(s *session, f format, all []api.Grant) {
+func printGrants(s *cli.Session, f cli.Format, all []api.Grant) {
 	if len(all) == 0 {
-		s.print("No grants. To add one: cube access grant <who> <role>\n")
+		s.Print("No grants. To add one: cube access grant <who> <role>\n")
 		return
 	}
-	t := newTable("Who", "Role", "Namespace", "Expires", "Granted By", "Granted")
-	t.noTruncate = []string{"Who", "Role", "Namespace"}
+	t := cli.NewTable("Who", "Role", "Namespace", "Expires", "Granted By", "Granted")
+	t.NoTruncate = []string{"Who", "Role", "Namespace"}
 	for _, g := range all {
 		expires := "never"
 		if !g.Expires.IsZero() {
-			expires = g.Expires.In(f.now.Location()).Format(time.DateTime)
+			expires = g.Expires.In(f.Now.Location()).Format(time.DateTime)
 		}
 		if g.Suspended {
 			expires = "suspended"
 		}
-		t.add(g.Who, string(g.Role), cmp.Or(g.Namespace, "(all)"), expires, g.By, f.ago(g.At))
+		t.Add(g.Who, string(g.Role), cmp.Or(g.Namespace, "(all)"), expires, g.By, f.Ago(g.At))
 	}
-	s.printTable(f, t)
+	s.PrintTable(f, t)
 	if slices.ContainsFunc(all, func(g api.Grant) bool { return g.Suspended }) {
-		s.print("\nA suspended grant was made for an issuer that its provider no longer has. Revoke it, and grant the role again\n")
+		s.Print("\nA suspended grant was made for an issuer that its provider no longer has. Revoke it, and grant the role again\n")
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/command/cli"
 )
 
 // namespaceEcho is a cluster that refuses to grant roles. Its errors contain the requested namespace.
@@ -33,7 +34,7 @@ func TestRoleNamespaceFromEnvironment(t *testing.T) {
 		"access grant x ci -namespace blog": "blog",
 	} {
 		p := newTerminal(t, namespaceEcho{})
-		p.env[namespaceVariable] = "shop"
+		p.env[cli.NamespaceVariable] = "shop"
 		p.cube(1, strings.Fields(line)...)
 		p.complains(fmt.Sprintf("namespace %q", want))
 	}

@@ -5,43 +5,44 @@ import (
 	"flag"
 
 	"cube/api"
+	"cube/command/cli"
 )
 
-func newAccessWhy(m *Meta) *command {
-	var read readFlags
+func newAccessWhy(m *cli.Meta) *cli.Command {
+	var read cli.ReadFlags
 	var q api.AccessQuery
 	allowed := false
-	ask := readAndShow(&read, "checking access", func(ctx context.Context, _ *session, c api.Cluster,
+	ask := cli.ReadAndShow(&read, "checking access", func(ctx context.Context, _ *cli.Session, c api.Cluster,
 		_ []string) (*api.AccessDecision, error) {
 		d, err := c.ExplainAccess(ctx, q)
 		allowed = err == nil && d.Allowed
 		return d, err
-	}, func(s *session, _ format, d *api.AccessDecision) {
+	}, func(s *cli.Session, _ cli.Format, d *api.AccessDecision) {
 		answer := "no: "
 		if d.Allowed {
 			answer = "yes: "
 		}
-		s.print(answer + printable(d.Reason) + "\n")
+		s.Print(answer + cli.Printable(d.Reason) + "\n")
 	})
-	return &command{
-		meta: m, name: "access why", args: "<who> <capability> [<name>]", min: 2, max: 3,
-		synopsis: "Check whether a user or token has access",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "access why", Args: "<who> <capability> [<name>]", Min: 2, Max: 3,
+		Synopsis: "Check whether a user or token has access",
+		Description: `
 Shows whether a person, token or local user has a capability in the namespace of the named job or secret, and which
 grant provides it or is missing. Only administrators can ask about others. The exit code is 0 for yes and 2 for no.
 
 The capabilities are read, logs, run, exec, secret-use, secret-write, secret-read, host, node, audit, access and
 operator.`,
-		example: `
+		Example: `
 $ cube access why alice exec shop:web
 $ cube access why token:ci run -namespace shop
 $ cube access why unix:bob node`,
-		flags: func(f *flag.FlagSet) {
+		Flags: func(f *flag.FlagSet) {
 			declareGrantNamespace(f, &q.Namespace,
 				"`Namespace` to use when the name has no namespace prefix. Default: default.")
-			read.declareData(f)
+			read.DeclareData(f)
 		},
-		run: func(ctx context.Context, s *session, args []string) error {
+		Run: func(ctx context.Context, s *cli.Session, args []string) error {
 			q.Who, q.Capability = args[0], api.Capability(args[1])
 			name := ""
 			if len(args) > 2 {
@@ -56,7 +57,7 @@ $ cube access why unix:bob node`,
 			if err := ask(ctx, s, args); err != nil || allowed {
 				return err
 			}
-			return exitCode(exitNo)
+			return cli.ExitCode(cli.ExitNo)
 		},
 	}
 }

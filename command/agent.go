@@ -16,12 +16,13 @@ import (
 	"cube/agent"
 	"cube/agent/config"
 	"cube/agent/metrics"
+	"cube/command/cli"
 	"cube/internal/lib/background"
 	"cube/internal/lib/priority"
 )
 
 // addAgentCommands enables the commands that depend on package agent, which only builds on Linux.
-func addAgentCommands(m *Meta) {
+func addAgentCommands(m *cli.Meta) {
 	m.Agent = newAgentCommand
 	m.Supervise = newSuperviseCommand
 	m.Edge = newEdgeCommand
@@ -31,12 +32,12 @@ func addAgentCommands(m *Meta) {
 	m.ReadBackup = agent.ReadBackup
 }
 
-func newAgentCommand(m *Meta) runner {
+func newAgentCommand(m *cli.Meta) cli.Runner {
 	var f agentFlags
-	return &command{
-		meta: m, name: "agent", offline: true, readsInput: true,
-		synopsis: "Run a server, a client or both on this machine",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "agent", Offline: true, ReadsInput: true,
+		Synopsis: "Run a server, a client or both on this machine",
+		Description: `
 Runs an agent until it is interrupted. A server without -join starts a new cluster. Other servers and clients join
 through any agent that is already a member. An agent on another machine prints a code. To accept that agent, enter the
 code on a server. All traffic between agents is encrypted.
@@ -47,17 +48,17 @@ stop with the agent. SIGHUP reloads the configuration, like 'cube agent reload'.
 The agent listens on port 5555 for the HTTP API (loopback only), 5556 for clients and other servers, and 5557 for
 gossip (TCP and UDP). If 5556 or 5557 is in use, a client uses another port. With -edge or -dev, it also serves routes
 on ports 80 and 443, or on other ports if those are not available.`,
-		example: `
+		Example: `
 $ cube agent -dev
 $ cube agent -server
 $ cube agent -client -join 10.0.0.1
 $ cube agent -check -config /etc/cube`,
-		flags: f.declare,
-		run: func(ctx context.Context, s *session, _ []string) error {
+		Flags: f.declare,
+		Run: func(ctx context.Context, s *cli.Session, _ []string) error {
 			ensureHome()
 			cfg, err := f.config(s.Getenv)
 			if err != nil {
-				return failed(err, "reading the configuration")
+				return cli.Failed(err, "reading the configuration")
 			}
 			if f.check {
 				return checkAgentConfig(s, cfg)
@@ -87,7 +88,7 @@ $ cube agent -check -config /etc/cube`,
 			}
 			a, err := agent.New(cfg, log)
 			if err != nil {
-				return failed(err, "starting the agent")
+				return cli.Failed(err, "starting the agent")
 			}
 			banner(s, a)
 			ctx, stop := s.Interrupt(ctx)
@@ -116,7 +117,7 @@ func ensureHome() {
 
 // runAgent runs the agent until ctx is done, and replaces it whenever the machine's address changes. A machine that
 // turns out to be a copy waits in between.
-func runAgent(ctx context.Context, s *session, a *agent.Agent, cfg config.Config, log io.Writer,
+func runAgent(ctx context.Context, s *cli.Session, a *agent.Agent, cfg config.Config, log io.Writer,
 	hangups <-chan os.Signal) error {
 	for {
 		stopReloading := reloadOnSignal(ctx, a, hangups)
@@ -126,11 +127,11 @@ func runAgent(ctx context.Context, s *session, a *agent.Agent, cfg config.Config
 		case err == nil:
 			return nil
 		case !errors.Is(err, agent.ErrAddressChanged) && !errors.Is(err, agent.ErrCopy):
-			return failed(err, "running the agent")
+			return cli.Failed(err, "running the agent")
 		}
 		cfg, err = restartConfig(cfg)
 		if err != nil {
-			return failed(err, "reading the configuration")
+			return cli.Failed(err, "reading the configuration")
 		}
 		if check := agent.NewCopyCheck(cfg, log); check != nil {
 			if err := check.Run(ctx); err != nil {
@@ -139,7 +140,7 @@ func runAgent(ctx context.Context, s *session, a *agent.Agent, cfg config.Config
 		}
 		a, err = agent.New(cfg, log)
 		if err != nil {
-			return failed(err, "restarting the agent")
+			return cli.Failed(err, "restarting the agent")
 		}
 		banner(s, a)
 	}
@@ -150,7 +151,7 @@ func copyCheckError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return nil
 	}
-	return failed(err, "starting the agent")
+	return cli.Failed(err, "starting the agent")
 }
 
 // restartConfig reads the configuration again, as any restart would, so that reloaded settings are not undone.
@@ -185,14 +186,14 @@ func reloadOnSignal(ctx context.Context, a *agent.Agent, signals <-chan os.Signa
 	}
 }
 
-func checkAgentConfig(s *session, cfg config.Config) error {
+func checkAgentConfig(s *cli.Session, cfg config.Config) error {
 	if err := cfg.Check(); err != nil {
-		return failed(err, "checking the configuration")
+		return cli.Failed(err, "checking the configuration")
 	}
 	if err := agent.CheckDataDir(cfg); err != nil {
-		return failed(err, "checking the data directory")
+		return cli.Failed(err, "checking the data directory")
 	}
-	s.print("The configuration is valid\n")
+	s.Print("The configuration is valid\n")
 	return nil
 }
 
@@ -210,7 +211,7 @@ func stopMessage(cfg config.Config) string {
 }
 
 // banner prints a summary of the agent's configuration before logging starts.
-func banner(s *session, a *agent.Agent) {
+func banner(s *cli.Session, a *agent.Agent) {
 	fmt.Fprintln(s.Stdout, "==> Cube agent")
 	for _, f := range a.StartupInfo() {
 		fmt.Fprintf(s.Stdout, "    %10s: %s\n", f.Key, f.Value)

@@ -9,6 +9,7 @@ import (
 
 	"cube/agent/config"
 	"cube/api"
+	"cube/command/cli"
 )
 
 // agentFlags holds the agent's command-line flags, which override the configuration files.
@@ -19,7 +20,7 @@ type agentFlags struct {
 	hostAccess          api.NamespaceList // likewise
 	cfg                 config.Config
 	invite              string
-	join, files         stringList
+	join, files         cli.StringList
 }
 
 func (f *agentFlags) declare(s *flag.FlagSet) {

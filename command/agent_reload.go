@@ -10,18 +10,19 @@ import (
 	"regexp"
 
 	"cube/api/rest"
+	"cube/command/cli"
 )
 
 // exitNeedsRestart means that a reload has succeeded, but some changes are not in effect.
 const exitNeedsRestart = 2
 
-func newAgentReload(m *Meta) *command {
+func newAgentReload(m *cli.Meta) *cli.Command {
 	var pid int
-	var format readFlags
-	return &command{
-		meta: m, name: "agent reload",
-		synopsis: "Reload the configuration of the local agent",
-		description: `
+	var format cli.ReadFlags
+	return &cli.Command{
+		Meta: m, Name: "agent reload",
+		Synopsis: "Reload the configuration of the local agent",
+		Description: `
 Tells the agent on this machine to read its configuration files again. The flags that the agent was started with still
 override the files. Sending SIGHUP to the agent does the same, but only reports the result in the agent's log.
 
@@ -30,16 +31,16 @@ the agent's Unix socket, and ignores tokens and logins.
 
 Exit codes: 0 if all changes are in effect, 2 if some need a restart, and 1 if the configuration is invalid. An invalid
 configuration changes nothing.`,
-		example: "$ cube agent reload",
-		flags: func(f *flag.FlagSet) {
+		Example: "$ cube agent reload",
+		Flags: func(f *flag.FlagSet) {
 			f.IntVar(&pid, "pid", 0, "Select the agent by its process `ID` instead of its address.")
-			format.declareData(f)
+			format.DeclareData(f)
 		},
-		run: func(ctx context.Context, s *session, _ []string) (err error) {
-			if err := format.check(); err != nil {
+		Run: func(ctx context.Context, s *cli.Session, _ []string) (err error) {
+			if err := format.Check(); err != nil {
 				return err
 			}
-			address := cmp.Or(s.general.address, s.Getenv("CUBE_ADDR"))
+			address := cmp.Or(s.Flags.Address, s.Getenv("CUBE_ADDR"))
 			if pid != 0 {
 				address, err = agentSocket(pid)
 				if err != nil {
@@ -48,38 +49,38 @@ configuration changes nothing.`,
 			}
 			agent, err := rest.NewClient(address)
 			if err != nil {
-				return failed(err, "connecting")
+				return cli.Failed(err, "connecting")
 			}
 			result, err := agent.ReloadAgent(ctx)
 			if err != nil {
-				return failed(err, "reloading the configuration")
+				return cli.Failed(err, "reloading the configuration")
 			}
-			printed, err := format.emit(s, result)
+			printed, err := format.Emit(s, result)
 			if !printed {
 				printReloadResult(s, result)
 			}
 			if err == nil && len(result.NeedsRestart) > 0 {
-				return exitCode(exitNeedsRestart)
+				return cli.ExitCode(exitNeedsRestart)
 			}
 			return err
 		},
 	}
 }
 
-func printReloadResult(s *session, r rest.ReloadResult) {
+func printReloadResult(s *cli.Session, r rest.ReloadResult) {
 	unchanged := len(r.Reloaded)+len(r.NeedsRestart) == 0
 	switch {
 	case unchanged && r.NoFiles:
-		s.print(fmt.Sprintf("No changes: %s has no configuration file. It only reads those that its -config flag names\n",
-			printable(r.Agent)))
+		s.Print(fmt.Sprintf("No changes: %s has no configuration file. It only reads those that its -config flag names\n",
+			cli.Printable(r.Agent)))
 	case unchanged:
-		s.print(fmt.Sprintf("No changes: the configuration of %s is up to date\n", printable(r.Agent)))
+		s.Print(fmt.Sprintf("No changes: the configuration of %s is up to date\n", cli.Printable(r.Agent)))
 	}
 	for _, key := range r.Reloaded {
-		s.print(printable(key) + ": reloaded\n")
+		s.Print(cli.Printable(key) + ": reloaded\n")
 	}
 	for _, key := range r.NeedsRestart {
-		s.print(printable(key) + ": needs a restart\n")
+		s.Print(cli.Printable(key) + ": needs a restart\n")
 	}
 }
 

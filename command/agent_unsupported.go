@@ -6,11 +6,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+
+	"cube/command/cli"
 )
 
 // addAgentCommands replaces the Linux-only commands with stubs that return a descriptive error.
-func addAgentCommands(m *Meta) {
-	m.Agent = func(m *Meta) runner { return unsupportedAgent{m} }
+func addAgentCommands(m *cli.Meta) {
+	m.Agent = func(m *cli.Meta) cli.Runner { return unsupportedAgent{m} }
 	m.Recover = func(string) (string, error) {
 		return "", errors.New("servers only run on Linux. Run this command on the server's machine")
 	}
@@ -20,7 +22,7 @@ func addAgentCommands(m *Meta) {
 }
 
 // unsupportedAgent is a stub for 'cube agent'. It ignores all flags so that users don't get an unknown flag error.
-type unsupportedAgent struct{ meta *Meta }
+type unsupportedAgent struct{ meta *cli.Meta }
 
 func (unsupportedAgent) Summary() string { return "Run a server, a client or both (Linux only)" }
 
@@ -30,5 +32,5 @@ func (unsupportedAgent) Help() string {
 
 func (a unsupportedAgent) Execute([]string) int {
 	fmt.Fprintln(a.meta.Stderr, "Error: "+a.Help())
-	return exitError
+	return cli.ExitError
 }

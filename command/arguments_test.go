@@ -9,6 +9,7 @@ import (
 	"github.com/posener/complete"
 
 	"cube/api"
+	"cube/command/cli"
 )
 
 func TestArguments(t *testing.T) {
@@ -51,7 +52,7 @@ func completesNamesAndIDs(u user) {
 		{"node remove", "", "", "n1"}, {"node remove", "", "", "s1"},
 		{"logs", "-alloc", web.ID[:4], web.ID}, {"task explain", "-eval", "", web.Evaluation},
 	} {
-		cmd := commands[c.command].(*command)
+		cmd := commands[c.command].(*cli.Command)
 		predictor := cmd.AutocompleteArgs()
 		if c.flag != "" {
 			predictor = cmd.AutocompleteFlags()[c.flag]

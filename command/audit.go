@@ -8,11 +8,12 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/command/cli"
 )
 
 // auditFlags holds the flags for 'cube audit'.
 type auditFlags struct {
-	readFlags
+	cli.ReadFlags
 	query        api.AuditQuery
 	since, until string
 }
@@ -34,16 +35,17 @@ func (o *auditFlags) declare(f *flag.FlagSet) {
 		}
 		return nil
 	})
-	f.BoolVar(&o.verbose, "verbose", false, "Do not truncate the table.")
-	o.declareData(f)
+	f.BoolVar(&o.Verbose, "verbose", false, "Do not truncate the table.")
+	o.DeclareData(f)
 }
 
-func (o *auditFlags) fetch(ctx context.Context, s *session, c api.Cluster, _ []string) (_ []api.AuditEntry, err error) {
+func (o *auditFlags) fetch(ctx context.Context, s *cli.Session, c api.Cluster,
+	_ []string) (_ []api.AuditEntry, err error) {
 	if o.since != "" {
-		o.query.Since, err = parseSince(o.since, s.Now())
+		o.query.Since, err = cli.ParseSince(o.since, s.Now())
 	}
 	if o.until != "" && err == nil {
-		o.query.Until, err = parseTimeFlag("-until", o.until, s.Now())
+		o.query.Until, err = cli.ParseTimeFlag("-until", o.until, s.Now())
 	}
 	if err != nil {
 		return nil, err
@@ -53,7 +55,7 @@ func (o *auditFlags) fetch(ctx context.Context, s *session, c api.Cluster, _ []s
 		return nil, err
 	}
 	for _, warning := range page.Warnings {
-		fmt.Fprintf(s.Stderr, "Warning: %s\n", printable(warning))
+		fmt.Fprintf(s.Stderr, "Warning: %s\n", cli.Printable(warning))
 	}
 	if page.More {
 		fmt.Fprintln(s.Stderr, "More entries match. To see them, use -limit, -until or -after")
@@ -61,31 +63,31 @@ func (o *auditFlags) fetch(ctx context.Context, s *session, c api.Cluster, _ []s
 	return page.Entries, nil
 }
 
-func newAudit(m *Meta) *command {
+func newAudit(m *cli.Meta) *cli.Command {
 	var o auditFlags
-	return &command{
-		meta: m, name: "audit",
-		synopsis: "Show the audit log",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "audit",
+		Synopsis: "Show the audit log",
+		Description: `
 Shows the most recent entries of the audit log, oldest first. The log contains every change that a user requested,
 every exec session, secret read and snapshot, and all denied requests.`,
-		example: `
+		Example: `
 $ cube audit -who alice -since 1h
 $ cube audit -action instance.exec -object shop:
 $ cube audit -result denied -json`,
-		flags: o.declare,
-		run:   readAndShow(&o.readFlags, "reading the audit log", o.fetch, printAudit),
+		Flags: o.declare,
+		Run:   cli.ReadAndShow(&o.ReadFlags, "reading the audit log", o.fetch, printAudit),
 	}
 }
 
-func printAudit(s *session, f format, entries []api.AuditEntry) {
+func printAudit(s *cli.Session, f cli.Format, entries []api.AuditEntry) {
 	if len(entries) == 0 {
-		s.print("No matching audit entries\n")
+		s.Print("No matching audit entries\n")
 		return
 	}
-	t := newTable("Entry", "Time", "Who", "From", "Action", "Object", "Result", "Detail")
-	t.blank = "-"
-	t.noTruncate, t.optional = []string{"Entry", "Time", "Action", "Result"}, []string{"From", "Entry"}
+	t := cli.NewTable("Entry", "Time", "Who", "From", "Action", "Object", "Result", "Detail")
+	t.Blank = "-"
+	t.NoTruncate, t.Optional = []string{"Entry", "Time", "Action", "Result"}, []string{"From", "Entry"}
 	for _, e := range entries {
 		number, result := strconv.FormatUint(e.Seq, 10), string(e.Result)
 		if e.Result == api.AuditDenied {
@@ -97,8 +99,8 @@ func printAudit(s *session, f format, entries []api.AuditEntry) {
 		case e.Error != "":
 			result += " (" + string(e.Error) + ")"
 		}
-		t.add(number, e.At.In(f.now.Location()).Format(time.DateTime), e.Who, e.From, e.Action, e.Object, result,
+		t.Add(number, e.At.In(f.Now.Location()).Format(time.DateTime), e.Who, e.From, e.Action, e.Object, result,
 			e.Detail)
 	}
-	s.printTable(f, t)
+	s.PrintTable(f, t)
 }

@@ -5,12 +5,13 @@ import (
 	"fmt"
 
 	"cube/api"
+	"cube/command/cli"
 )
 
-func newAuditVerify(m *Meta) *command {
-	var read readFlags
-	var code exitCode
-	verify := readAndShow(&read, "verifying the audit log", func(ctx context.Context, _ *session, c api.Cluster,
+func newAuditVerify(m *cli.Meta) *cli.Command {
+	var read cli.ReadFlags
+	var code cli.ExitCode
+	verify := cli.ReadAndShow(&read, "verifying the audit log", func(ctx context.Context, _ *cli.Session, c api.Cluster,
 		_ []string) (*api.AuditVerification, error) {
 		v, err := c.VerifyAudit(ctx)
 		if err == nil {
@@ -18,17 +19,17 @@ func newAuditVerify(m *Meta) *command {
 		}
 		return v, err
 	}, printAuditVerification)
-	return &command{
-		meta: m, name: "audit verify",
-		synopsis: "Check the audit log for tampering",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "audit verify",
+		Synopsis: "Check the audit log for tampering",
+		Description: `
 Checks the audit files on every server against the hash in the cluster's state, and reports the first entry that was
 modified, removed or added.
 
 The exit code is 0 if all copies are intact, 2 if a copy is damaged, and 1 if a server could not be checked.`,
-		example: "$ cube audit verify",
-		flags:   read.declareData,
-		run: func(ctx context.Context, s *session, args []string) error {
+		Example: "$ cube audit verify",
+		Flags:   read.DeclareData,
+		Run: func(ctx context.Context, s *cli.Session, args []string) error {
 			if err := verify(ctx, s, args); err != nil {
 				return err
 			}
@@ -37,29 +38,29 @@ The exit code is 0 if all copies are intact, 2 if a copy is damaged, and 1 if a 
 	}
 }
 
-func auditExitCode(v *api.AuditVerification) (code exitCode) {
+func auditExitCode(v *api.AuditVerification) (code cli.ExitCode) {
 	for _, c := range v.Servers {
 		if c.Status == api.AuditDamaged {
-			return exitNo
+			return cli.ExitNo
 		}
 		if c.Status != api.AuditIntact {
-			code = exitError
+			code = cli.ExitError
 		}
 	}
 	return code
 }
 
-func printAuditVerification(s *session, _ format, v *api.AuditVerification) {
+func printAuditVerification(s *cli.Session, _ cli.Format, v *api.AuditVerification) {
 	for _, c := range v.Servers {
 		line := c.Server + ": " + string(c.Status)
 		if c.Problem != "" {
 			line += ": " + c.Problem
 		}
-		s.print(printable(line) + "\n")
+		s.Print(cli.Printable(line) + "\n")
 	}
 	if v.Head.Seq == 0 {
-		s.print("The audit log is empty\n")
+		s.Print("The audit log is empty\n")
 		return
 	}
-	s.print(fmt.Sprintf("Last entry: %d (hash %s)\n", v.Head.Seq, printable(v.Head.Hash)))
+	s.Print(fmt.Sprintf("Last entry: %d (hash %s)\n", v.Head.Seq, cli.Printable(v.Head.Hash)))
 }

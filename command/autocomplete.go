@@ -5,10 +5,12 @@ import (
 
 	"github.com/posener/complete"
 	"github.com/posener/complete/cmd/install"
+
+	"cube/command/cli"
 )
 
 // printCompletions prints the words that can complete the command line in COMP_LINE.
-func printCompletions(m *Meta, commands map[string]runner) {
+func printCompletions(m *cli.Meta, commands map[string]cli.Runner) {
 	top := complete.Command{Sub: completions(commands, ""), Flags: complete.Flags{}}
 	for _, name := range []string{"-help", "-version", "-autocomplete-install", "-autocomplete-uninstall"} {
 		top.Flags[name] = complete.PredictNothing
@@ -19,11 +21,11 @@ func printCompletions(m *Meta, commands map[string]runner) {
 }
 
 // completions builds the completion tree for the commands below parent. See subcommands for the format of parent.
-func completions(commands map[string]runner, parent string) complete.Commands {
+func completions(commands map[string]cli.Runner, parent string) complete.Commands {
 	all := complete.Commands{}
 	for _, word := range subcommands(commands, parent) {
 		described := complete.Command{Sub: completions(commands, parent+word+" ")}
-		if c, ok := commands[parent+word].(*command); ok {
+		if c, ok := commands[parent+word].(*cli.Command); ok {
 			described.Args = c.AutocompleteArgs()
 			described.Flags = c.AutocompleteFlags()
 		}

@@ -10,33 +10,34 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/command/cli"
 )
 
-func newCertificateSet(m *Meta) *command {
-	var read readFlags
+func newCertificateSet(m *cli.Meta) *cli.Command {
+	var read cli.ReadFlags
 	var source certificateSource
-	return &command{
-		meta: m, name: "certificate set", args: "<name>", min: 1, max: 1, predict: predictCertificates,
-		secretArg: true, readsInput: true,
-		synopsis: "Add or replace a custom certificate",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "certificate set", Args: "<name>", Min: 1, Max: 1, Predict: cli.PredictCertificates,
+		SecretArg: true, ReadsInput: true,
+		Synopsis: "Add or replace a custom certificate",
+		Description: `
 Stores a certificate and its private key. Routes in the same namespace can then use it with tls = "<name>". If you
 replace a certificate, the edges switch to the new one without closing any connections.
 
 The certificate and the key must be in PEM format. Put any intermediate certificates after your own. If you specify
 secrets instead of files, the certificate is updated whenever the secrets change.`,
-		example: `
+		Example: `
 $ cube certificate set shop -cert fullchain.pem -key privkey.pem
 $ cube certificate set shop -cert-secret tls.crt -key-secret tls.key`,
-		flags: func(f *flag.FlagSet) {
-			read.declareData(f)
+		Flags: func(f *flag.FlagSet) {
+			read.DeclareData(f)
 			f.StringVar(&source.chainFile, "cert", "", "Read the certificate chain from this `file`.")
 			f.StringVar(&source.keyFile, "key", "", "Read the private key from this `file`.")
 			f.StringVar(&source.ChainSecret, "cert-secret", "", "Read the certificate chain from this `secret`.")
 			f.StringVar(&source.KeySecret, "key-secret", "", "Read the private key from this `secret`.")
 		},
-		run: readAndShow(&read, "setting certificate %q",
-			func(ctx context.Context, s *session, c api.Cluster, args []string) (*api.Certificate, error) {
+		Run: cli.ReadAndShow(&read, "setting certificate %q",
+			func(ctx context.Context, s *cli.Session, c api.Cluster, args []string) (*api.Certificate, error) {
 				name, err := api.CheckCertificateName(args[0])
 				if err != nil {
 					return nil, err
@@ -45,7 +46,7 @@ $ cube certificate set shop -cert-secret tls.crt -key-secret tls.key`,
 				if err != nil {
 					return nil, err
 				}
-				stored, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Certificate, error) {
+				stored, err := cli.Write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Certificate, error) {
 					return c.SetCertificate(ctx, name, request, w)
 				})
 				if api.CodeOf(err) == api.CodeInvalid && source.chainFile != "" { // the server never sees the paths
@@ -53,11 +54,11 @@ $ cube certificate set shop -cert-secret tls.crt -key-secret tls.key`,
 				}
 				return stored, err
 			},
-			func(s *session, _ format, c *api.Certificate) {
-				s.print(fmt.Sprintf("Stored certificate %q for %s, valid until %s\n", c.Name,
-					printable(brief.List(c.Hosts, 5)), c.NotAfter.Format(time.DateOnly)))
+			func(s *cli.Session, _ cli.Format, c *api.Certificate) {
+				s.Print(fmt.Sprintf("Stored certificate %q for %s, valid until %s\n", c.Name,
+					cli.Printable(brief.List(c.Hosts, 5)), c.NotAfter.Format(time.DateOnly)))
 				if len(c.UsedBy) == 0 {
-					s.print(fmt.Sprintf("To use it, add tls = %q to a route\n", api.ShortName(c.Name)))
+					s.Print(fmt.Sprintf("To use it, add tls = %q to a route\n", api.ShortName(c.Name)))
 				}
 			}),
 	}
@@ -84,7 +85,7 @@ func (c *certificateSource) request() (r api.CertificateRequest, err error) {
 }
 
 func readPEMFile(path string) (string, error) {
-	f, err := openFile(path)
+	f, err := cli.OpenFile(path)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", path, err)
 	}

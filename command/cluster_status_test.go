@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/command/cli"
 )
 
 func someCluster() *api.ClusterStatus {
@@ -63,7 +64,7 @@ func TestClusterStatus(t *testing.T) {
 	p = newTerminal(t, c)
 	p.columns, p.rows = 120, 24
 	p.cube(0, "cluster", "status")
-	p.shows("any one node: " + red + "no. Without n2")
+	p.shows("any one node: " + cli.Red + "no. Without n2")
 	p = newTerminal(t, c)
 	p.cube(1, "cluster", "status", "web")
 	p.complains("takes no arguments")

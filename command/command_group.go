@@ -3,11 +3,13 @@ package command
 import (
 	"fmt"
 	"strings"
+
+	"cube/command/cli"
 )
 
 // commandGroup is a parent command, such as `cube task`. Running it prints its help.
 type commandGroup struct {
-	meta        *Meta
+	meta        *cli.Meta
 	name        string
 	synopsis    string
 	description string
@@ -15,14 +17,14 @@ type commandGroup struct {
 	subcommands []string
 }
 
-// Summary implements runner.
+// Summary implements cli.Runner.
 func (n *commandGroup) Summary() string { return n.synopsis }
 
-// Help implements runner. The list of subcommands is added by commandHelp.
+// Help implements cli.Runner. The list of subcommands is added by commandHelp.
 func (n *commandGroup) Help() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Usage: cube %s <subcommand> [options] [args]\n\n", n.name)
-	writeParagraphs(&b, n.description)
+	cli.WriteParagraphs(&b, n.description)
 	b.WriteString("\n  Example:\n\n")
 	for line := range strings.Lines(strings.Trim(n.example, "\n") + "\n") {
 		b.WriteString("      " + line)
@@ -31,9 +33,9 @@ func (n *commandGroup) Help() string {
 	return b.String()
 }
 
-// Execute implements runner. It reports args[0] as unknown, because valid subcommands are dispatched directly and a
+// Execute implements cli.Runner. It reports args[0] as unknown, because valid subcommands are dispatched directly and a
 // bare `cube task` is treated as `cube task -help`.
 func (n *commandGroup) Execute(args []string) int {
 	unknownCommand(n.meta, n.name+" ", args, n.subcommands)
-	return exitError
+	return cli.ExitError
 }

@@ -3,6 +3,8 @@ package command
 import (
 	"slices"
 	"strings"
+
+	"cube/command/cli"
 )
 
 // commandLine is the result of splitting the program's arguments into a command, its arguments and the global flags.
@@ -16,7 +18,7 @@ type commandLine struct {
 }
 
 // parseCommandLine finds the command that args refer to. Flags after "--" are left to the command.
-func parseCommandLine(commands map[string]runner, args []string) (line commandLine) {
+func parseCommandLine(commands map[string]cli.Runner, args []string) (line commandLine) {
 	for i, arg := range args {
 		switch {
 		case arg == "--":
@@ -53,7 +55,7 @@ func (l *commandLine) setFlag(arg string) bool {
 }
 
 // nameLength returns the number of leading words that make up a command name. The first word is always included.
-func nameLength(commands map[string]runner, words []string) int {
+func nameLength(commands map[string]cli.Runner, words []string) int {
 	n := 1
 	for n < len(words) && !strings.Contains(words[n], " ") && commands[strings.Join(words[:n+1], " ")] != nil {
 		n++

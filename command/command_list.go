@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/command/cli"
 )
 
 // commonCommands returns the commands listed first in the help output, in display order. Each is shorthand for `cube
@@ -20,8 +21,8 @@ const hiddenSupervise = "supervise"
 const hiddenEdge = "edge"
 
 // allCommands returns all commands, keyed by name.
-func allCommands(m *Meta) map[string]runner {
-	all := map[string]runner{}
+func allCommands(m *cli.Meta) map[string]cli.Runner {
+	all := map[string]cli.Runner{}
 	if m.Agent != nil {
 		all["agent"] = m.Agent(m)
 	}
@@ -35,14 +36,14 @@ func allCommands(m *Meta) map[string]runner {
 		all[hiddenSupervise] = m.Supervise(m)
 	}
 	for _, c := range leafCommands(m) {
-		if strings.HasPrefix(c.name, "volume ") {
+		if strings.HasPrefix(c.Name, "volume ") {
 			explainSharedOnError(c)
 		}
-		all[c.name] = c
-		if verb, ok := strings.CutPrefix(c.name, "task "); ok && slices.Contains(commonCommands(), verb) {
+		all[c.Name] = c
+		if verb, ok := strings.CutPrefix(c.Name, "task "); ok && slices.Contains(commonCommands(), verb) {
 			short := *c
-			short.name = verb
-			short.description += "\n\nShort for: cube " + c.name
+			short.Name = verb
+			short.Description += "\n\nShort for: cube " + c.Name
 			all[verb] = &short
 		}
 	}
@@ -53,7 +54,7 @@ func allCommands(m *Meta) map[string]runner {
 	return all
 }
 
-func leafCommands(m *Meta) []*command {
+func leafCommands(m *cli.Meta) []*cli.Command {
 	return append(newDeploymentChanges(m),
 		newTaskRun(m), newTaskPlan(m), newTaskExplain(m), newTaskValidate(m), newTaskHistory(m), newTaskTimeline(m),
 		newTaskInspect(m), newTaskTag(m), newTaskRevert(m),
@@ -92,7 +93,7 @@ func leafCommands(m *Meta) []*command {
 
 // subcommands returns the words that can follow parent, sorted and without the hidden commands. parent is a command's
 // name with a trailing space, or "" for the top level.
-func subcommands(commands map[string]runner, parent string) []string {
+func subcommands(commands map[string]cli.Runner, parent string) []string {
 	var words []string
 	for name := range commands {
 		word, ok := strings.CutPrefix(name, parent)
@@ -105,7 +106,7 @@ func subcommands(commands map[string]runner, parent string) []string {
 }
 
 // commandGroups returns the parent commands, such as `cube task`. Nested groups come before their parents.
-func commandGroups(m *Meta) []*commandGroup {
+func commandGroups(m *cli.Meta) []*commandGroup {
 	return []*commandGroup{
 		{meta: m, name: "operator network", synopsis: "Show the private network",
 			description: "Tasks reach each other over a private network, which works without any settings.",

@@ -6,11 +6,12 @@ import (
 	"fmt"
 
 	"cube/api"
+	"cube/command/cli"
 )
 
 // newDeploymentChanges returns the commands that change a deployment.
-func newDeploymentChanges(m *Meta) []*command {
-	return []*command{
+func newDeploymentChanges(m *cli.Meta) []*cli.Command {
+	return []*cli.Command{
 		newDeploymentChange(m, api.DeploymentPause, "Pause a deployment",
 			"Pauses a deployment until you run 'cube deployment resume'. Updates in progress are allowed to finish. If an instance of the old version is lost, its replacement also runs the old version. A deployment fails if it stays paused for 24 hours."),
 		newDeploymentChange(m, api.DeploymentResume, "Resume a deployment",
@@ -22,39 +23,39 @@ func newDeploymentChanges(m *Meta) []*command {
 	}
 }
 
-func newDeploymentChange(m *Meta, action, synopsis, description string) *command {
+func newDeploymentChange(m *cli.Meta, action, synopsis, description string) *cli.Command {
 	var reason string
-	var read readFlags
-	return &command{
-		meta: m, name: "deployment " + action, args: "<deployment>", min: 1, max: 1, predict: predictJobs,
-		mayLoseData: action == "fail", // It may roll back.
-		jobArg:      true,
-		synopsis:    synopsis,
-		description: description +
+	var read cli.ReadFlags
+	return &cli.Command{
+		Meta: m, Name: "deployment " + action, Args: "<deployment>", Min: 1, Max: 1, Predict: cli.PredictJobs,
+		MayLoseData: action == "fail", // It may roll back.
+		JobArg:      true,
+		Synopsis:    synopsis,
+		Description: description +
 			"\n\n<deployment> is a deployment ID or ID prefix. Use a job name to select the job's latest deployment.",
-		example: "$ cube deployment " + action + " web",
-		flags: func(f *flag.FlagSet) {
+		Example: "$ cube deployment " + action + " web",
+		Flags: func(f *flag.FlagSet) {
 			f.StringVar(&reason, "reason", "", "Record a `reason` for the change.")
-			read.declare(f)
+			read.Declare(f)
 		},
-		run: func(ctx context.Context, s *session, args []string) error {
-			if err := read.check(); err != nil {
+		Run: func(ctx context.Context, s *cli.Session, args []string) error {
+			if err := read.Check(); err != nil {
 				return err
 			}
-			cluster, err := s.cluster()
+			cluster, err := s.Cluster()
 			if err != nil {
 				return err
 			}
-			d, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.DeploymentView, error) {
+			d, err := cli.Write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.DeploymentView, error) {
 				return cluster.ChangeDeployment(ctx, args[0], api.DeploymentAction{Action: action, Reason: reason}, w)
 			})
 			if err != nil {
-				return failed(err, "updating deployment %q", args[0])
+				return cli.Failed(err, "updating deployment %q", args[0])
 			}
-			if done, err := read.emit(s, d); done {
+			if done, err := read.Emit(s, d); done {
 				return err
 			}
-			s.print(fmt.Sprintf("Deployment of job %q version %d is now %s\n", d.Job, d.Version, d.Status))
+			s.Print(fmt.Sprintf("Deployment of job %q version %d is now %s\n", d.Job, d.Version, d.Status))
 			return nil
 		},
 	}

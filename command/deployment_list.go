@@ -7,43 +7,44 @@ import (
 	"strconv"
 
 	"cube/api"
+	"cube/command/cli"
 )
 
-func newDeploymentList(m *Meta) *command {
-	var read readFlags
-	return &command{
-		meta: m, name: "deployment list", args: "[job]", max: 1, predict: predictJobs,
-		jobArg:   true,
-		synopsis: "List deployments",
-		description: `
+func newDeploymentList(m *cli.Meta) *cli.Command {
+	var read cli.ReadFlags
+	return &cli.Command{
+		Meta: m, Name: "deployment list", Args: "[job]", Max: 1, Predict: cli.PredictJobs,
+		JobArg:   true,
+		Synopsis: "List deployments",
+		Description: `
 Lists deployments for all jobs or a single job, newest first. Cube keeps the last ten deployments of each job.`,
-		example: `
+		Example: `
 $ cube deployment list
 $ cube deployment list web`,
-		flags: read.declare,
-		run: readAndShow(&read, "listing deployments",
-			func(ctx context.Context, s *session, c api.Cluster, args []string) ([]*api.DeploymentView, error) {
+		Flags: read.Declare,
+		Run: cli.ReadAndShow(&read, "listing deployments",
+			func(ctx context.Context, s *cli.Session, c api.Cluster, args []string) ([]*api.DeploymentView, error) {
 				if len(args) > 0 {
-					s.general.namespace = "" // The job may be in another namespace.
+					s.Flags.Namespace = "" // The job may be in another namespace.
 				}
-				all, err := queryList(ctx, s, &read, c, api.CapRead, c.ListDeployments)
+				all, err := cli.QueryList(ctx, s, &read, c, api.CapRead, c.ListDeployments)
 				return slices.DeleteFunc(all, func(d *api.DeploymentView) bool {
-					return (len(args) > 0 && d.Job != args[0]) || (len(args) == 0 && !s.inNamespace(d.Job))
+					return (len(args) > 0 && d.Job != args[0]) || (len(args) == 0 && !s.InNamespace(d.Job))
 				}), err
 			}, printDeployments),
 	}
 }
 
-func printDeployments(s *session, f format, all []*api.DeploymentView) {
-	t := newTable("ID", "Job", "Version", "Status", "Healthy", "Created", "Reason")
-	t.colorColumn(3, s.style.state)
+func printDeployments(s *cli.Session, f cli.Format, all []*api.DeploymentView) {
+	t := cli.NewTable("ID", "Job", "Version", "Status", "Healthy", "Created", "Reason")
+	t.ColorColumn(3, s.Style.State)
 	for _, d := range all {
 		healthy, desired := 0, 0
 		for _, task := range d.Tasks {
 			healthy, desired = healthy+task.Healthy, desired+task.Desired
 		}
-		t.add(f.id(d.ID), d.Job, strconv.FormatUint(d.Version, 10), string(d.Status),
-			fmt.Sprintf("%d/%d", healthy, desired), f.ago(d.CreatedAt), d.Reason)
+		t.Add(f.ID(d.ID), d.Job, strconv.FormatUint(d.Version, 10), string(d.Status),
+			fmt.Sprintf("%d/%d", healthy, desired), f.Ago(d.CreatedAt), d.Reason)
 	}
-	s.printTable(f, t)
+	s.PrintTable(f, t)
 }

@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
+
+	"cube/command/cli"
 )
 
 // unknownCommand reports args[0] as an unknown command and suggests an alternative from the known subcommands. The
 // parent argument is the parent command's name with a trailing space, or "" at the top level.
-func unknownCommand(m *Meta, parent string, args, known []string) {
-	fmt.Fprintf(m.Stderr, "Error: unknown command 'cube %s%s'", parent, printable(args[0]))
+func unknownCommand(m *cli.Meta, parent string, args, known []string) {
+	fmt.Fprintf(m.Stderr, "Error: unknown command 'cube %s%s'", parent, cli.Printable(args[0]))
 	if near := suggest(allCommands(m), parent, args, known); near != "" {
 		fmt.Fprintf(m.Stderr, ". Did you mean 'cube %s'?", near)
 	}
@@ -57,7 +59,7 @@ var foreignVerbs = map[string][]string{
 
 // suggest returns the command that the user probably meant. It recognizes commands from other tools, subcommands typed
 // without their parent, and typos.
-func suggest(commands map[string]runner, parent string, args, known []string) string {
+func suggest(commands map[string]cli.Runner, parent string, args, known []string) string {
 	word := args[0]
 	if len(args) > 1 { // Cube may lack the whole group.
 		if command := foreignCommands[parent+word+" "+args[1]]; command != "" {
@@ -76,19 +78,19 @@ func suggest(commands map[string]runner, parent string, args, known []string) st
 	if verb := foreignCommand(commands, parent, word); verb != "" {
 		return verb
 	}
-	for _, name := range sortedKeys(commands) {
+	for _, name := range cli.SortedKeys(commands) {
 		if parent == "" && strings.HasSuffix(name, " "+word) {
 			return name
 		}
 	}
-	if near := nearest(word, known); near != "" {
+	if near := cli.Nearest(word, known); near != "" {
 		return parent + near
 	}
 	return ""
 }
 
 // foreignCommand returns the Cube equivalent of another tool's command, or "" if there is none.
-func foreignCommand(commands map[string]runner, parent, verb string) string {
+func foreignCommand(commands map[string]cli.Runner, parent, verb string) string {
 	if parent == "task " {
 		parent = ""
 	}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/charmbracelet/x/ansi"
 	"github.com/google/go-cmp/cmp"
+
+	"cube/command/cli"
 )
 
 //go:generate go test -vet=off -run ^TestDocs${DOLLAR} -rewrite
@@ -76,12 +78,12 @@ func filling(t *testing.T, name string) string {
 	shared := sharedOptions(uses)
 	var index, options, out strings.Builder
 	index.WriteString("| command | description |\n|---|---|\n")
-	for _, name := range sortedKeys(helps) {
+	for _, name := range cli.SortedKeys(helps) {
 		anchor, synopsis := strings.ReplaceAll("cube "+name, " ", "-"), commands[name].Summary()
 		fmt.Fprintf(&index, "| [`cube %s`](#%s) | %s |\n", name, anchor, synopsis)
 		fmt.Fprintf(&out, "### cube %s\n\n%s.\n\n```\n%s\n```\n\n", name, synopsis, abridge(helps[name], shared))
 	}
-	for _, name := range sortedKeys(shared) {
+	for _, name := range cli.SortedKeys(shared) {
 		options.WriteString(shared[name] + "\n")
 	}
 	return index.String() + "\n## Shared options\n\n```\n" + options.String() + "```\n\n" + out.String()
@@ -98,7 +100,7 @@ func optionName(paragraph string) string {
 // sharedOptions returns the most common description of each option, if at least three commands use it.
 func sharedOptions(uses map[string]int) map[string]string {
 	shared := map[string]string{}
-	for _, paragraph := range sortedKeys(uses) {
+	for _, paragraph := range cli.SortedKeys(uses) {
 		if name := optionName(paragraph); name != "" && uses[paragraph] > max(2, uses[shared[name]]) {
 			shared[name] = paragraph
 		}

@@ -5,6 +5,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"cube/command/cli"
+	"cube/command/submit"
 )
 
 // Equal values are encrypted alike, so a plan without changes shows that a job has exactly the values in the files.
@@ -12,16 +15,17 @@ func TestMissingEnvFilesKeepTheirValues(t *testing.T) {
 	project := func(image string, files map[string]string) string {
 		dir := t.TempDir()
 		files["defaults.env"] = "A=default\nB=default\nC=default"
-		files[projectFile] = "task \"web\" {\nimage = \"" + image + "\"\nenv_file = [\"defaults.env\", \".env\"]\n}"
+		files[submit.DefaultFile] = "task \"web\" {\nimage = \"" + image +
+			"\"\nenv_file = [\"defaults.env\", \".env\"]\n}"
 		for name, text := range files {
 			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 				t.Fatal(err)
 			}
 		}
-		return filepath.Join(dir, projectFile)
+		return filepath.Join(dir, submit.DefaultFile)
 	}
 	withCluster(t, 1, func(u user) {
-		u.env[namespaceVariable] = "staging"
+		u.env[cli.NamespaceVariable] = "staging"
 		u.types(1, "run", project("web:1", map[string]string{}))
 		u.complains(`cannot read ".env", and the job has no values from it yet`)
 		u.types(0, "run", "-detach", project("web:1", map[string]string{".env": "A=hush1"}))
@@ -33,10 +37,10 @@ func TestMissingEnvFilesKeepTheirValues(t *testing.T) {
 			u.types(0, "run", "-detach", project(image, map[string]string{}))
 			u.complains(".env not found", ".env.staging not found")
 		}
-		u.types(exitUnchanged, "task", "plan",
+		u.types(cli.ExitUnchanged, "task", "plan",
 			project("web:3", map[string]string{".env": "A=hush1\nB=hush3", ".env.staging": ""}))
-		u.types(exitUnchanged, "task", "plan", project("web:3", map[string]string{".env": "A=hush1\nB=other"}))
-		u.types(exitChanges, "task", "plan", project("web:3", map[string]string{".env": ""}))
+		u.types(cli.ExitUnchanged, "task", "plan", project("web:3", map[string]string{".env": "A=hush1\nB=other"}))
+		u.types(cli.ExitChanges, "task", "plan", project("web:3", map[string]string{".env": ""}))
 
 		u.types(0, "task", "history", "-json", "web")
 		if strings.Contains(u.stdout.String(), "hush") {

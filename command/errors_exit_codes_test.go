@@ -11,6 +11,7 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
+	"cube/command/cli"
 )
 
 const mayBeApplied = "Interrupted\nThe change may have been applied"
@@ -48,7 +49,7 @@ func TestInterruptedRetryRemembersAnEarlierAttempt(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				time.AfterFunc(after, cancel)
 				attempts := 0
-				_, err := write(ctx, p.session(), func(context.Context, api.WriteMeta) (any, error) {
+				_, err := cli.Write(ctx, p.session(), func(context.Context, api.WriteMeta) (any, error) {
 					attempts++
 					if attempts == 1 {
 						return nil, api.Errorf(first, "the leader is gone")
@@ -56,7 +57,7 @@ func TestInterruptedRetryRemembersAnEarlierAttempt(t *testing.T) {
 					<-ctx.Done()
 					return nil, ctx.Err()
 				})
-				p.session().report(err)
+				p.session().Report(err)
 				if got := p.stderr.String(); strings.Contains(got, mayBeApplied) != want {
 					t.Errorf("%s, and Ctrl-C after %s: got %q", first, after, got)
 				}

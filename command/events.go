@@ -10,6 +10,9 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/command/cli"
+	"cube/command/show"
+	"cube/command/wait"
 	"cube/internal/lib/signal"
 )
 
@@ -56,28 +59,28 @@ func (o *eventFlags) request(isSet func(name string) bool) (api.EventRequest, er
 	return r, nil
 }
 
-func newEvents(m *Meta) *command {
+func newEvents(m *cli.Meta) *cli.Command {
 	var o eventFlags
 	var set *flag.FlagSet
-	return &command{
-		meta: m, name: "events",
-		namespaced: true,
-		synopsis:   "Show cluster events",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "events",
+		Namespaced: true,
+		Synopsis:   "Show cluster events",
+		Description: `
 Shows recent events for jobs, deployments, evaluations, instances and nodes, with their causes. Each server keeps
 these events in memory. With -f, the command streams new events. If the server fails, the command switches to another
 server without missing or repeating any events.
 
 For the full history of one job, use 'cube task timeline'.`,
-		example: `
+		Example: `
 $ cube events -f
 $ cube events -f -job web -topic job,allocation
 $ cube events -since 4711 -json`,
-		flags: func(f *flag.FlagSet) {
+		Flags: func(f *flag.FlagSet) {
 			o.declare(f)
 			set = f
 		},
-		run: func(ctx context.Context, s *session, _ []string) error {
+		Run: func(ctx context.Context, s *cli.Session, _ []string) error {
 			request, err := o.request(func(name string) bool {
 				found := false
 				set.Visit(func(f *flag.Flag) { found = found || f.Name == name })
@@ -87,17 +90,17 @@ $ cube events -since 4711 -json`,
 				return err
 			}
 			if request.Job == "" {
-				request.Namespace = s.general.namespace
-			} else if request.Job, err = s.qualify(request.Job); err != nil {
+				request.Namespace = s.Flags.Namespace
+			} else if request.Job, err = s.Qualify(request.Job); err != nil {
 				return err
 			}
-			cluster, err := s.cluster()
+			cluster, err := s.Cluster()
 			if err != nil {
 				return err
 			}
 			// Ctrl-C is the normal way to stop following
 			if err := o.show(ctx, s, cluster, request); err != nil && ctx.Err() == nil {
-				return failed(err, "reading events")
+				return cli.Failed(err, "reading events")
 			}
 			return nil
 		},
@@ -105,7 +108,7 @@ $ cube events -since 4711 -json`,
 }
 
 // show prints events until the stream ends. With -f, it reconnects on errors and resumes after the last event.
-func (o *eventFlags) show(ctx context.Context, s *session, cluster api.Cluster, r api.EventRequest) error {
+func (o *eventFlags) show(ctx context.Context, s *cli.Session, cluster api.Cluster, r api.EventRequest) error {
 	warned, shown := false, false
 	for {
 		err := cluster.Events(ctx, r, func(b api.EventBatch) error {
@@ -113,27 +116,27 @@ func (o *eventFlags) show(ctx context.Context, s *session, cluster api.Cluster, 
 			return o.print(s, b)
 		})
 		if err == nil && !shown && !o.json && !o.follow {
-			s.print("No matching events in this server's event buffer\n")
+			s.Print("No matching events in this server's event buffer\n")
 		}
 		if !o.follow || r.After == nil || !api.IsTransient(err) || ctx.Err() != nil {
 			return err
 		}
 		if !warned {
-			fmt.Fprintf(s.Stderr, "Connection lost, retrying: %s\n", printable(err.Error()))
+			fmt.Fprintf(s.Stderr, "Connection lost, retrying: %s\n", cli.Printable(err.Error()))
 			warned = true
 		}
-		if !signal.Pause(ctx, retryPause) {
+		if !signal.Pause(ctx, wait.RetryPause) {
 			return ctx.Err()
 		}
 	}
 }
 
-func (o *eventFlags) print(s *session, b api.EventBatch) error {
+func (o *eventFlags) print(s *cli.Session, b api.EventBatch) error {
 	var out strings.Builder
 	for _, e := range b.Events {
 		line, err := eventLine(e, s.Now(), o.verbose), error(nil)
 		if o.json {
-			line, err = writeJSON(e, "")
+			line, err = cli.WriteJSON(e, "")
 		}
 		if err != nil {
 			return err
@@ -153,9 +156,9 @@ func eventLine(e *api.EventView, now time.Time, verbose bool) string {
 	if e.Job != "" && e.Instances == "" {
 		prefix = e.Job + ": "
 	}
-	line := formatEventTime(e.At, now, verbose) + "  " + printable(prefix+e.Text)
+	line := show.EventTime(e.At, now, verbose) + "  " + cli.Printable(prefix+e.Text)
 	if verbose {
-		line += verboseEvent(e)
+		line += show.VerboseEvent(e)
 	}
 	return line
 }

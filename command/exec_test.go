@@ -16,6 +16,7 @@ import (
 
 	"cube/api"
 	"cube/api/attach"
+	"cube/command/cli"
 )
 
 // scriptedExec runs a function in place of each command.
@@ -129,7 +130,7 @@ func TestExecChoosesFirstRunningInstance(t *testing.T) {
 	for _, args := range [][]string{{"exec", "web", "-instance", "-2", "--", "true"},
 		{"logs", "web", "-instance", "-1"}, {"restart", "web", "-instance", "one"}} {
 		p = newTerminal(t, c)
-		p.cube(map[string]int{"exec": exitExec, "logs": exitError, "restart": exitError}[args[0]],
+		p.cube(map[string]int{"exec": exitExec, "logs": cli.ExitError, "restart": cli.ExitError}[args[0]],
 			append([]string{"task"}, args...)...)
 		p.complains("must be between 0 and")
 	}
@@ -166,7 +167,7 @@ func TestExecOnATerminal(t *testing.T) {
 			}
 		}
 	}
-	m := newMeta(tty, tty, tty)
+	m := cli.NewMeta(tty, tty, tty)
 	m.Getenv = func(string) string { return "" }
 	m.Connect = newTerminal(t, c).meta.Connect
 	done := make(chan int)
@@ -223,7 +224,7 @@ func (updatingCluster) Job(context.Context, string, api.Query) (*api.JobStatus, 
 }
 
 func TestExecAvoidsStoppingInstances(t *testing.T) {
-	s := &session{Meta: newMeta(strings.NewReader(""), io.Discard, io.Discard)}
+	s := &cli.Session{Meta: cli.NewMeta(strings.NewReader(""), io.Discard, io.Discard)}
 	for instance, want := range map[int]string{-1: "new1", 0: "old0", 1: "new1"} {
 		if a, err := instanceFor(t.Context(), s, updatingCluster{}, "web", instance, ""); err != nil || a.ID != want {
 			t.Errorf("instance %d: got %+v, %v, want %s", instance, a, err, want)

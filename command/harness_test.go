@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"cube/api"
+	"cube/command/cli"
 )
 
 var rewrite = flag.Bool("rewrite", false, "update the golden files")
@@ -40,7 +41,7 @@ func (b *buffer) String() string {
 // terminal simulates the user's terminal, including input, output and Ctrl-C.
 type terminal struct {
 	t              *testing.T
-	meta           *Meta
+	meta           *cli.Meta
 	stdin          bytes.Buffer
 	stdout, stderr buffer
 	columns, rows  int // 0 if the output is not a terminal
@@ -54,7 +55,7 @@ func newTerminal(t *testing.T, cluster api.Cluster) *terminal {
 	interrupts, interrupt := context.WithCancel(context.Background())
 	p.interrupt = interrupt
 	t.Cleanup(interrupt)
-	p.meta = &Meta{
+	p.meta = &cli.Meta{
 		Stdin: &p.stdin, Stdout: &p.stdout, Stderr: &p.stderr, Context: context.Background(), Version: "0.0.0-test",
 		Getenv:  func(name string) string { return p.env[name] },
 		Environ: func() []string { return p.environ() },
@@ -70,7 +71,7 @@ func newTerminal(t *testing.T, cluster api.Cluster) *terminal {
 
 func (p *terminal) environ() []string {
 	var out []string
-	for _, k := range sortedKeys(p.env) {
+	for _, k := range cli.SortedKeys(p.env) {
 		out = append(out, k+"="+p.env[k])
 	}
 	return out
@@ -191,7 +192,7 @@ func emulate(t *testing.T, written string) []string {
 }
 
 // session returns a session for calling a formatting function directly.
-func (p *terminal) session() *session { return &session{Meta: p.meta} }
+func (p *terminal) session() *cli.Session { return &cli.Session{Meta: p.meta} }
 
 // showsOnly checks the whole standard output.
 func (p *terminal) showsOnly(want string) {

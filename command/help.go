@@ -3,6 +3,8 @@ package command
 import (
 	"fmt"
 	"strings"
+
+	"cube/command/cli"
 )
 
 // helpSection is a heading in the top-level help, and the commands under it.
@@ -24,7 +26,7 @@ func helpSections() []helpSection {
 }
 
 // topHelp returns the top-level help text.
-func topHelp(commands map[string]runner) string {
+func topHelp(commands map[string]cli.Runner) string {
 	var b strings.Builder
 	b.WriteString("Usage: cube [-version] [-help] [-autocomplete-(un)install] <command> [args]\n")
 	for _, section := range helpSections() {
@@ -33,7 +35,7 @@ func topHelp(commands map[string]runner) string {
 	return b.String()
 }
 
-func writeGroup(b *strings.Builder, title string, names []string, commands map[string]runner) {
+func writeGroup(b *strings.Builder, title string, names []string, commands map[string]cli.Runner) {
 	fmt.Fprintf(b, "\n%s:\n", title)
 	for _, name := range names {
 		if c, ok := commands[name]; ok {
@@ -43,7 +45,7 @@ func writeGroup(b *strings.Builder, title string, names []string, commands map[s
 }
 
 // commandHelp returns a command's help text, followed by a list of its subcommands if it has any.
-func commandHelp(commands map[string]runner, name string) string {
+func commandHelp(commands map[string]cli.Runner, name string) string {
 	var b strings.Builder
 	b.WriteString(commands[name].Help() + "\n")
 	words, width := subcommands(commands, name+" "), 0

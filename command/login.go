@@ -11,17 +11,18 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
+	"cube/command/cli"
 	"cube/internal/protocol/identity"
 )
 
 const maxSecretInput = 4 << 10 // maximum size of an invitation, in bytes
 
-func newLogin(m *Meta) *command {
+func newLogin(m *cli.Meta) *cli.Command {
 	var sso ssoFlags
-	return &command{
-		meta: m, name: "login", args: "<server> [invitation]", min: 1, max: 2, offline: true, readsInput: true,
-		synopsis: "Log in to a cluster from another machine",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "login", Args: "<server> [invitation]", Min: 1, Max: 2, Offline: true, ReadsInput: true,
+		Synopsis: "Log in to a cluster from another machine",
+		Description: `
 Exchanges an invitation from 'cube access invite' for a token, and saves the token in ~/.config/cube. Subsequent
 commands are sent to that server. The login expires after 30 days without use.
 
@@ -29,11 +30,11 @@ If you omit the invitation, it is read from standard input, where other users of
 
 With -sso, you sign in with your organization's account in a browser instead, for 12 hours. The first time, add -root,
 so that the server can be verified.`,
-		example: `
+		Example: `
 $ cube login 10.0.0.1 cube1-7qk3...
 $ cube login -sso -root 7qk3... 10.0.0.1`,
-		flags: sso.declare,
-		run: func(ctx context.Context, s *session, args []string) error {
+		Flags: sso.declare,
+		Run: func(ctx context.Context, s *cli.Session, args []string) error {
 			if sso.enabled {
 				return loginWithSSO(ctx, s, sso, args)
 			}
@@ -41,14 +42,14 @@ $ cube login -sso -root 7qk3... 10.0.0.1`,
 				return errors.New("-root, -provider and -port require -sso")
 			}
 			if err := logIn(ctx, s, args); err != nil {
-				return failed(err, "logging in")
+				return cli.Failed(err, "logging in")
 			}
 			return nil
 		},
 	}
 }
 
-func logIn(ctx context.Context, s *session, args []string) error {
+func logIn(ctx context.Context, s *cli.Session, args []string) error {
 	invitation, err := loginInvitation(s, args)
 	if err != nil {
 		return err
@@ -57,53 +58,54 @@ func logIn(ctx context.Context, s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	logins, err := s.loadLogins()
+	logins, err := s.LoadLogins()
 	if err != nil {
 		return err
 	}
 	// The invitation can only be used once, so first check that the login can be saved.
-	if err := s.saveLogins(logins); err != nil {
+	if err := s.SaveLogins(logins); err != nil {
 		return err
 	}
-	token, err := write(ctx, s, client.Login)
+	token, err := cli.Write(ctx, s, client.Login)
 	if api.CodeOf(err) == api.CodeUnauthenticated {
 		return errors.New("the invitation is invalid, expired or already used: ask an administrator to run 'cube access invite'")
 	}
 	if err != nil {
 		return err
 	}
-	return keepLogin(ctx, s, savedLogin{Address: client.Address(), Pin: invitation.Pin}, token)
+	return keepLogin(ctx, s, cli.SavedLogin{Address: client.Address(), Pin: invitation.Pin}, token)
 }
 
 // keepLogin completes a login with its token, saves it, and tells the user.
-func keepLogin(ctx context.Context, s *session, login savedLogin, token *api.IssuedToken) error {
+func keepLogin(ctx context.Context, s *cli.Session, login cli.SavedLogin, token *api.IssuedToken) error {
 	login.Cluster = token.Cluster
 	login.Token = token.Secret
 	login.Servers = token.Servers
-	logins, err := s.loadLogins()
+	logins, err := s.LoadLogins()
 	if err != nil {
 		return err
 	}
-	if err := s.saveLogins(slices.Insert(withoutLogin(logins, login.Cluster), 0, login)); err != nil {
+	if err := s.SaveLogins(slices.Insert(cli.WithoutLogin(logins, login.Cluster), 0, login)); err != nil {
 		return err
 	}
-	fmt.Fprintf(s.Stdout, "Logged in to %s as %s (%s)\n", login.Address, printable(token.Name), tokenRoles(token.Token))
+	fmt.Fprintf(s.Stdout, "Logged in to %s as %s (%s)\n", login.Address, cli.Printable(token.Name),
+		tokenRoles(token.Token))
 	p := api.Permissions{Grants: token.Grants}
-	if hint := p.NamespaceHint(api.CapRead); hint != "" && !p.Allows(api.CapRead, s.Getenv(namespaceVariable)) {
-		s.print(printable(hint) + "\n")
+	if hint := p.NamespaceHint(api.CapRead); hint != "" && !p.Allows(api.CapRead, s.Getenv(cli.NamespaceVariable)) {
+		s.Print(cli.Printable(hint) + "\n")
 	}
 	warnIfOverridden(ctx, s, login)
 	return nil
 }
 
-func loginInvitation(s *session, args []string) (identity.Invitation, error) {
+func loginInvitation(s *cli.Session, args []string) (identity.Invitation, error) {
 	if _, err := identity.ParseInvitation(args[0]); err == nil {
 		return identity.Invitation{}, errors.New("the server's address must come before the invitation")
 	}
 	if len(args) > 1 && args[1] != "-" {
 		return identity.ParseInvitation(args[1])
 	}
-	if s.isTerminal() {
+	if s.IsTerminal() {
 		fmt.Fprint(s.Stderr, "Invitation: ")
 	}
 	line, _ := bufio.NewReader(io.LimitReader(s.Stdin, maxSecretInput)).ReadString('\n')
@@ -115,13 +117,13 @@ func loginInvitation(s *session, args []string) (identity.Invitation, error) {
 }
 
 // warnIfOverridden tells the user if the next command would not use the new login.
-func warnIfOverridden(ctx context.Context, s *session, login savedLogin) {
+func warnIfOverridden(ctx context.Context, s *cli.Session, login cli.SavedLogin) {
 	for _, name := range []string{"CUBE_TOKEN", "CUBE_TOKEN_FILE", "CUBE_ID_TOKEN", "CUBE_AUDIENCE"} {
 		if s.Getenv(name) != "" {
 			fmt.Fprintf(s.Stderr, "Warning: %s takes precedence over this login\n", name)
 		}
 	}
-	if chooseLogin(ctx, []savedLogin{login}, s.Getenv("CUBE_ADDR")) == nil {
+	if cli.ChooseLogin(ctx, []cli.SavedLogin{login}, s.Getenv("CUBE_ADDR")) == nil {
 		fmt.Fprintf(s.Stderr, "Warning: commands are sent to the local agent. To use this login, set CUBE_ADDR=%s\n", login.Address)
 	}
 }

@@ -19,6 +19,7 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
+	"cube/command/cli"
 	"cube/internal/protocol/identity"
 )
 
@@ -40,18 +41,18 @@ func (o *ssoFlags) declare(f *flag.FlagSet) {
 	f.IntVar(&o.port, "port", 0, "With -sso, the loopback `port` that the browser returns to if the UI has no host name. Default: 5550.")
 }
 
-func loginWithSSO(ctx context.Context, s *session, o ssoFlags, args []string) error {
+func loginWithSSO(ctx context.Context, s *cli.Session, o ssoFlags, args []string) error {
 	if len(args) > 1 {
 		return errors.New("-sso cannot be combined with an invitation")
 	}
-	logins, err := s.loadLogins()
+	logins, err := s.LoadLogins()
 	if err != nil {
 		return err
 	}
-	last := cmp.Or(loginForAddress(logins, args[0]), &savedLogin{})
+	last := cmp.Or(cli.LoginForAddress(logins, args[0]), &cli.SavedLogin{})
 	root := cmp.Or(o.root, s.Getenv("CUBE_ROOT"), last.Pin)
 	if !identity.IsPin(root) {
-		return errors.New("the server must be verified: set -root to " + whichRoot)
+		return errors.New("the server must be verified: set -root to " + cli.WhichRoot)
 	}
 	client, err := rest.NewTokenClient(args[0], rest.Credential{Pin: root, Fallbacks: last.Servers})
 	if err != nil {
@@ -59,13 +60,14 @@ func loginWithSSO(ctx context.Context, s *session, o ssoFlags, args []string) er
 	}
 	token, err := signInWithBrowser(ctx, s, client, o)
 	if err != nil {
-		return failed(err, "logging in")
+		return cli.Failed(err, "logging in")
 	}
 	expires := s.Now().Add(token.Expires.Sub(token.CreatedAt)) // This machine's clock may differ.
-	return keepLogin(ctx, s, savedLogin{Address: client.Address(), Pin: root, Expires: expires}, token)
+	return keepLogin(ctx, s, cli.SavedLogin{Address: client.Address(), Pin: root, Expires: expires}, token)
 }
 
-func signInWithBrowser(ctx context.Context, s *session, cluster api.SSO, o ssoFlags) (_ *api.IssuedToken, err error) {
+func signInWithBrowser(ctx context.Context, s *cli.Session, cluster api.SSO,
+	o ssoFlags) (_ *api.IssuedToken, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, ssoTimeout, errors.New("timed out waiting for the browser"))
 	defer cancel()
 	if o.provider == "" {
@@ -94,25 +96,25 @@ func signInWithBrowser(ctx context.Context, s *session, cluster api.SSO, o ssoFl
 	if err != nil {
 		return nil, err
 	}
-	return write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.IssuedToken, error) {
+	return cli.Write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.IssuedToken, error) {
 		return cluster.FinishSSO(ctx, api.SSOFinish{Verifier: attempt.Verifier, Callback: callback}, w)
 	})
 }
 
-func opensBrowser(s *session) bool { return s.hasDisplay() && s.Getenv("SUDO_USER") == "" }
+func opensBrowser(s *cli.Session) bool { return s.HasDisplay() && s.Getenv("SUDO_USER") == "" }
 
-func offerLink(ctx context.Context, s *session, link string) {
-	fmt.Fprintf(s.Stderr, "To sign in, open this link:\n%s\n", printable(link))
+func offerLink(ctx context.Context, s *cli.Session, link string) {
+	fmt.Fprintf(s.Stderr, "To sign in, open this link:\n%s\n", cli.Printable(link))
 	if opensBrowser(s) {
-		go openBrowser(ctx, link) // It ends with ctx. If it fails, the user has the link.
+		go cli.OpenBrowser(ctx, link) // It ends with ctx. If it fails, the user has the link.
 	}
 }
 
-func pastedCallback(s *session) (_ string, err error) {
+func pastedCallback(s *cli.Session) (_ string, err error) {
 	const prompt = "Paste the code that your browser shows, and press Enter: "
 	var line []byte
-	if terminal, ok := terminalOf(s.Stdin); ok {
-		line, err = promptSecret(terminal, s.Stderr, prompt)
+	if terminal, ok := cli.TerminalOf(s.Stdin); ok {
+		line, err = cli.PromptSecret(terminal, s.Stderr, prompt)
 	} else {
 		fmt.Fprintln(s.Stderr, prompt)
 		line, _ = bufio.NewReader(io.LimitReader(s.Stdin, api.MaxSecretSize)).ReadBytes('\n')
@@ -124,7 +126,7 @@ func pastedCallback(s *session) (_ string, err error) {
 	return callback, err
 }
 
-func loopbackCallback(ctx context.Context, s *session, attempt *api.SSOAttempt, port int) (string, error) {
+func loopbackCallback(ctx context.Context, s *cli.Session, attempt *api.SSOAttempt, port int) (string, error) {
 	l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
 	if err != nil {
 		return "", fmt.Errorf("%w. Choose another port with -port", err)
@@ -166,7 +168,7 @@ func awaitCallback(ctx context.Context, l net.Listener, state string, users []st
 			http.Error(w, "To sign in, open the link printed by 'cube login'.", http.StatusForbidden)
 			return
 		}
-		if runtime.GOOS == "linux" && !slices.Contains(users, connectionOwner(r.RemoteAddr, l.Addr().String())) {
+		if runtime.GOOS == "linux" && !slices.Contains(users, cli.ConnectionOwner(r.RemoteAddr, l.Addr().String())) {
 			http.Error(w, "Another user of this computer has started this login.", http.StatusForbidden)
 			return
 		}

@@ -7,31 +7,32 @@ import (
 	"fmt"
 
 	"cube/api"
+	"cube/command/cli"
 )
 
-func newLogout(m *Meta) *command {
+func newLogout(m *cli.Meta) *cli.Command {
 	var force bool
-	return &command{
-		meta: m, name: "logout", args: "[server]", max: 1, offline: true,
-		synopsis: "Log out of a cluster",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "logout", Args: "[server]", Max: 1, Offline: true,
+		Synopsis: "Log out of a cluster",
+		Description: `
 Revokes the token that 'cube login' saved, and deletes it from this machine. If you are logged in to several clusters,
 the default is the one at CUBE_ADDR, or else the one that you logged in to most recently.`,
-		example: "$ cube logout",
-		flags: func(f *flag.FlagSet) {
+		Example: "$ cube logout",
+		Flags: func(f *flag.FlagSet) {
 			f.BoolVar(&force, "force", false, "Delete the token even if it can't be revoked.")
 		},
-		run: func(ctx context.Context, s *session, args []string) error {
+		Run: func(ctx context.Context, s *cli.Session, args []string) error {
 			if err := logOut(ctx, s, args, force); err != nil {
-				return failed(err, "logging out")
+				return cli.Failed(err, "logging out")
 			}
 			return nil
 		},
 	}
 }
 
-func logOut(ctx context.Context, s *session, args []string, force bool) error {
-	logins, err := s.loadLogins()
+func logOut(ctx context.Context, s *cli.Session, args []string, force bool) error {
+	logins, err := s.LoadLogins()
 	if err != nil {
 		return err
 	}
@@ -39,14 +40,14 @@ func logOut(ctx context.Context, s *session, args []string, force bool) error {
 		fmt.Fprintln(s.Stdout, "Not logged in")
 		return nil
 	}
-	login := cmp.Or(loginForAddress(logins, s.Getenv("CUBE_ADDR")), &logins[0])
+	login := cmp.Or(cli.LoginForAddress(logins, s.Getenv("CUBE_ADDR")), &logins[0])
 	if len(args) > 0 {
-		login = loginForAddress(logins, args[0])
+		login = cli.LoginForAddress(logins, args[0])
 		if login == nil {
 			return fmt.Errorf("you are not logged in to %s. You last logged in to %s", args[0], logins[0].Address)
 		}
 	}
-	client, err := s.loginClient(*login, "")
+	client, err := s.LoginClient(*login, "")
 	if err == nil {
 		err = client.Logout(ctx, api.WriteMeta{})
 	}
@@ -56,9 +57,9 @@ func logOut(ctx context.Context, s *session, args []string, force bool) error {
 		}
 		fmt.Fprintln(s.Stderr, "Warning: the token is still valid. Ask an administrator to run 'cube token revoke'")
 	}
-	if err := s.saveLogins(withoutLogin(logins, login.Cluster)); err != nil {
+	if err := s.SaveLogins(cli.WithoutLogin(logins, login.Cluster)); err != nil {
 		return err
 	}
-	fmt.Fprintf(s.Stdout, "Logged out of %s\n", printable(login.Address))
+	fmt.Fprintf(s.Stdout, "Logged out of %s\n", cli.Printable(login.Address))
 	return nil
 }

@@ -8,23 +8,24 @@ import (
 	"strings"
 	"sync"
 
+	"cube/command/cli"
 	"cube/internal/lib/version"
 	"cube/internal/protocol/identity"
 )
 
 // Main runs the CLI and returns the exit code. args must not include the program name.
 func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	m := newMeta(stdin, stdout, stderr)
+	m := cli.NewMeta(stdin, stdout, stderr)
 	out := &checkedWriter{Writer: stdout}
 	m.Stdout = out
-	m.guardTerminals()
+	m.GuardTerminals()
 	m.Version = version.Number
-	m.Connect = m.connect
+	m.Connect = m.ConnectWithCredentials
 	addAgentCommands(m)
 	code := Run(m, args)
-	if out.err != nil && code == exitOK {
-		fmt.Fprintf(stderr, "Error writing output: %s\n", printable(out.err.Error()))
-		return exitError
+	if out.err != nil && code == cli.ExitOK {
+		fmt.Fprintf(stderr, "Error writing output: %s\n", cli.Printable(out.err.Error()))
+		return cli.ExitError
 	}
 	return code
 }
@@ -48,9 +49,9 @@ func (w *checkedWriter) Write(p []byte) (int, error) {
 }
 
 // Run runs a command line without the program name, and returns the exit code.
-func Run(m *Meta, args []string) int {
+func Run(m *cli.Meta, args []string) int {
 	if rejectTokenArguments(m, args) {
-		return exitError
+		return cli.ExitError
 	}
 	commands := allCommands(m)
 	if len(args) > 0 && args[0] == "help" {
@@ -67,36 +68,36 @@ func Run(m *Meta, args []string) int {
 		printCompletions(m, commands)
 	case line.name != "" && c == nil:
 		unknownCommand(m, "", append([]string{line.name}, line.args...), subcommands(commands, ""))
-		return exitError
+		return cli.ExitError
 	case line.version:
 		fmt.Fprintln(m.Stdout, "Cube "+m.Version)
 	case line.help && c == nil:
 		fmt.Fprint(m.Stdout, topHelp(commands))
 	case line.install || line.uninstall:
 		if err := setUpCompletion(line); err != nil {
-			fmt.Fprintf(m.Stderr, "Error: %s\n", printable(oneLine(err)))
-			return exitError
+			fmt.Fprintf(m.Stderr, "Error: %s\n", cli.Printable(oneLine(err)))
+			return cli.ExitError
 		}
 	case c == nil:
 		fmt.Fprint(m.Stderr, topHelp(commands))
-		return exitNoCommand
+		return cli.ExitNoCommand
 	default:
 		return runCommand(m, commands, line)
 	}
-	return exitOK
+	return cli.ExitOK
 }
 
 // runCommand runs an existing command or prints its help.
-func runCommand(m *Meta, commands map[string]runner, line commandLine) int {
+func runCommand(m *cli.Meta, commands map[string]cli.Runner, line commandLine) int {
 	_, isGroup := commands[line.name].(*commandGroup)
 	switch {
 	case line.misplaced != "" && !line.help:
-		fmt.Fprintf(m.Stderr, "Error: flags must come after the command: move %s\n\n%s", printable(line.misplaced),
+		fmt.Fprintf(m.Stderr, "Error: flags must come after the command: move %s\n\n%s", cli.Printable(line.misplaced),
 			commandHelp(commands, line.name))
-		return exitError
+		return cli.ExitError
 	case line.help, isGroup && len(line.args) == 0:
 		fmt.Fprint(m.Stdout, commandHelp(commands, line.name))
-		return exitOK
+		return cli.ExitOK
 	}
 	return commands[line.name].Execute(line.args)
 }
@@ -115,7 +116,7 @@ func oneLine(err error) string {
 }
 
 // rejectTokenArguments prints an error and returns true if the command line contains a token.
-func rejectTokenArguments(m *Meta, args []string) bool {
+func rejectTokenArguments(m *cli.Meta, args []string) bool {
 	found := slices.ContainsFunc(args, identity.ContainsToken)
 	if found {
 		fmt.Fprintln(m.Stderr, "Error: tokens are not allowed in arguments, because other users can see them: use CUBE_TOKEN or CUBE_TOKEN_FILE")

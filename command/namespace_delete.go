@@ -10,31 +10,34 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
+	"cube/command/cli"
+	"cube/command/show"
+	"cube/command/submit"
 	"cube/internal/lib/signal"
 )
 
-func newNamespaceDelete(m *Meta) *command {
+func newNamespaceDelete(m *cli.Meta) *cli.Command {
 	var preview string
 	var detach bool
-	return &command{
-		meta: m, name: "namespace delete", args: "[preview]", max: 1, namespaced: true, predict: predictNamespaces,
-		synopsis: "Delete a preview with its data",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "namespace delete", Args: "[preview]", Max: 1, Namespaced: true, Predict: cli.PredictNamespaces,
+		Synopsis: "Delete a preview with its data",
+		Description: `
 Deletes a preview now, instead of 3 days after its last run. Its jobs, volumes and logs are gone for good. If one of its
 nodes is down, Cube finishes when that is back. Name it by its namespace, or as you did for 'cube task run'.
 
 Other namespaces can't be deleted. They end when you purge their jobs and remove their quota.`,
-		example: `
+		Example: `
 $ cube namespace delete review--42
 $ cube namespace delete feature/login
 $ cube namespace delete -namespace review -preview feature/login`,
-		flags: func(f *flag.FlagSet) {
+		Flags: func(f *flag.FlagSet) {
 			f.Func("preview", "The preview's `name` as you gave it to 'cube task run'. Its parent is -namespace, or the argument.",
-				nonEmpty(&preview))
+				cli.NonEmpty(&preview))
 			f.BoolVar(&detach, "detach", false, "Return immediately.")
 		},
-		run: func(ctx context.Context, s *session, args []string) error {
-			cluster, err := s.cluster()
+		Run: func(ctx context.Context, s *cli.Session, args []string) error {
+			cluster, err := s.Cluster()
 			if err != nil {
 				return err
 			}
@@ -42,16 +45,16 @@ $ cube namespace delete -namespace review -preview feature/login`,
 			if err != nil {
 				return err
 			}
-			_, err = write(ctx, s, func(ctx context.Context, w api.WriteMeta) (struct{}, error) {
+			_, err = cli.Write(ctx, s, func(ctx context.Context, w api.WriteMeta) (struct{}, error) {
 				return struct{}{}, cluster.DeletePreview(ctx, name, w)
 			})
 			switch {
 			case api.CodeOf(err) == api.CodeNotFound: // It may have expired before its pull request was closed.
-				s.print(fmt.Sprintf("Nothing to delete: there is no preview %s\n", name))
+				s.Print(fmt.Sprintf("Nothing to delete: there is no preview %s\n", name))
 			case err != nil:
-				return failed(err, "deleting %q", name)
+				return cli.Failed(err, "deleting %q", name)
 			case detach:
-				s.print(fmt.Sprintf("Cube is deleting preview %s\n", name))
+				s.Print(fmt.Sprintf("Cube is deleting preview %s\n", name))
 			default:
 				return awaitDeletion(ctx, s, cluster, name)
 			}
@@ -61,23 +64,24 @@ $ cube namespace delete -namespace review -preview feature/login`,
 }
 
 // choosePreview returns the namespace that the command line means.
-func choosePreview(ctx context.Context, s *session, cluster api.Cluster, args []string, branch string) (string, error) {
+func choosePreview(ctx context.Context, s *cli.Session, cluster api.Cluster, args []string,
+	branch string) (string, error) {
 	switch {
 	case branch != "" && len(args) > 0:
-		return previewNamespace(args[0], branch)
+		return submit.PreviewNamespace(args[0], branch)
 	case branch != "":
-		return previewNamespace(s.general.namespace, branch)
+		return submit.PreviewNamespace(s.Flags.Namespace, branch)
 	case len(args) == 0:
 		return "", errors.New("name the preview to delete: see 'cube namespace list'")
 	}
-	all, err := retry(ctx, s, serversAway, func() ([]*api.Namespace, error) {
+	all, err := cli.Retry(ctx, s, cli.ServersAway, func() ([]*api.Namespace, error) {
 		all, _, err := cluster.ListNamespaces(ctx, api.Query{})
 		return all, err
 	})
 	if err != nil {
-		return "", failed(err, "deleting %q", args[0])
+		return "", cli.Failed(err, "deleting %q", args[0])
 	}
-	return findPreview(all, s.general.namespace, args[0])
+	return findPreview(all, s.Flags.Namespace, args[0])
 }
 
 // findPreview accepts a namespace, the name that made a preview, or that name behind its parent. selected may be "".
@@ -87,7 +91,7 @@ func findPreview(all []*api.Namespace, selected, name string) (string, error) {
 	for _, n := range all {
 		exists = exists || n.Name == name
 		parent, _ := api.SplitPreview(n.Name)
-		if made, _ := previewNamespace(parent, name); made == n.Name && (selected == "" || selected == parent) {
+		if made, _ := submit.PreviewNamespace(parent, name); made == n.Name && (selected == "" || selected == parent) {
 			found = append(found, made)
 		}
 	}
@@ -100,56 +104,56 @@ func findPreview(all []*api.Namespace, selected, name string) (string, error) {
 	case len(found) == 1:
 		return found[0], nil
 	case len(found) > 1:
-		return "", fmt.Errorf("several previews were made as %.80q: name one of %s", name, someNames(found))
+		return "", fmt.Errorf("several previews were made as %.80q: name one of %s", name, show.SomeNames(found))
 	case branch != "":
-		return previewNamespace(parent, branch)
+		return submit.PreviewNamespace(parent, branch)
 	case selected != "":
-		return previewNamespace(selected, name)
+		return submit.PreviewNamespace(selected, name)
 	}
 	return "", fmt.Errorf("%.80q is not a preview: see 'cube namespace list'", name)
 }
 
-func awaitDeletion(ctx context.Context, s *session, cluster api.Cluster, name string) error {
+func awaitDeletion(ctx context.Context, s *cli.Session, cluster api.Cluster, name string) error {
 	const patience = 10 * time.Minute // An instance may take minutes to stop.
-	defer s.showWork(ctx, "deleting "+name)()
+	defer s.ShowWork(ctx, "deleting "+name)()
 	for start := s.Now(); s.Now().Sub(start) < patience && signal.Pause(ctx, time.Second/2); {
 		n, _, err := cluster.Namespace(ctx, name, api.Query{})
 		switch {
 		case api.CodeOf(err) == api.CodeNotFound, err == nil && (n.Preview == nil || !n.Preview.Deleting):
-			s.print(fmt.Sprintf("Deleted preview %s\n", name))
+			s.Print(fmt.Sprintf("Deleted preview %s\n", name))
 			return nil
 		case err == nil && len(n.Preview.WaitsFor) > 0:
-			s.print(fmt.Sprintf("Preview %s is stopped. Cube deletes the rest when it can reach %s\n", name,
-				printable(strings.Join(n.Preview.WaitsFor, ", "))))
+			s.Print(fmt.Sprintf("Preview %s is stopped. Cube deletes the rest when it can reach %s\n", name,
+				cli.Printable(strings.Join(n.Preview.WaitsFor, ", "))))
 			return nil
-		case err != nil && !serversAway(err, 0):
-			return failed(err, "deleting %q", name)
+		case err != nil && !cli.ServersAway(err, 0):
+			return cli.Failed(err, "deleting %q", name)
 		}
 	}
-	s.print(fmt.Sprintf("Cube goes on deleting the preview. To check, run 'cube namespace status %s'\n", name))
-	return exitCode(exitNotPlaced)
+	s.Print(fmt.Sprintf("Cube goes on deleting the preview. To check, run 'cube namespace status %s'\n", name))
+	return cli.ExitCode(cli.ExitNotPlaced)
 }
 
 // describePreview says when a preview ends.
-func describePreview(s *session, p *api.PreviewStatus) string {
+func describePreview(s *cli.Session, p *api.PreviewStatus) string {
 	why := ""
 	if p.FullNode != "" {
-		why = ", because " + wording.PreviewCrowdedOut(printable(p.FullNode))
+		why = ", because " + wording.PreviewCrowdedOut(cli.Printable(p.FullNode))
 	}
 	switch {
 	case len(p.WaitsFor) > 0:
-		return "being deleted" + why + "; waits for " + someNames(p.WaitsFor)
+		return "being deleted" + why + "; waits for " + show.SomeNames(p.WaitsFor)
 	case p.Deleting:
 		return "being deleted" + why
 	case why != "":
 		return "deleted" + why + "; run it again to bring it back"
 	}
-	return "expires in " + duration(max(0, p.Expires.Sub(s.Now())))
+	return "expires in " + cli.Duration(max(0, p.Expires.Sub(s.Now())))
 }
 
 // whyPreviewIsEmpty returns a line if the selected namespace is a preview that Cube has deleted early, or else "".
-func whyPreviewIsEmpty(ctx context.Context, s *session, cluster api.Cluster, q api.Query) string {
-	name := s.general.namespace
+func whyPreviewIsEmpty(ctx context.Context, s *cli.Session, cluster api.Cluster, q api.Query) string {
+	name := s.Flags.Namespace
 	if !api.IsPreview(name) {
 		return ""
 	}

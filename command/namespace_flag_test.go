@@ -8,6 +8,7 @@ import (
 	"github.com/posener/complete"
 
 	"cube/api"
+	"cube/command/cli"
 )
 
 func TestJobArgumentNamespace(t *testing.T) {
@@ -25,10 +26,10 @@ func TestJobArgumentNamespace(t *testing.T) {
 		{"", "default:shop:web", "must have the form"},
 	} {
 		p := newTerminal(t, nil)
-		p.env[namespaceVariable] = c.env
-		echo := command{meta: p.meta, max: 1, jobArg: true}
-		echo.run = func(_ context.Context, s *session, args []string) error {
-			s.print("=" + args[0])
+		p.env[cli.NamespaceVariable] = c.env
+		echo := cli.Command{Meta: p.meta, Max: 1, JobArg: true}
+		echo.Run = func(_ context.Context, s *cli.Session, args []string) error {
+			s.Print("=" + args[0])
 			return nil
 		}
 		echo.Execute(strings.Fields(c.line))
@@ -50,13 +51,15 @@ func TestCompleteNamespacedJobs(t *testing.T) {
 		"": "shop:web wiki", "shop:": "shop:web", "default:w": "default:wiki", "-namespace shop ": "web default:wiki",
 	} {
 		words := strings.Split(line, " ")
-		got := predictJobs(p.meta).Predict(complete.Args{Completed: words[:len(words)-1], Last: words[len(words)-1]})
+		got := cli.PredictJobs(p.meta).Predict(complete.Args{Completed: words[:len(words)-1],
+			Last: words[len(words)-1]})
 		if strings.Join(got, " ") != want {
 			t.Errorf("%q completes to %q, want %q", line, got, want)
 		}
 	}
 	p.env["COMP_TYPE"] = "9"
-	if got := predictJobs(p.meta).Predict(complete.Args{Last: "shop:w"}); got != nil || p.stdout.String() != "web\n" {
+	if got := cli.PredictJobs(p.meta).Predict(complete.Args{Last: "shop:w"}); got != nil ||
+		p.stdout.String() != "web\n" {
 		t.Errorf("bash gets %q and %q, want only the text after the colon", got, &p.stdout)
 	}
 }

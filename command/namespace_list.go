@@ -6,24 +6,25 @@ import (
 	"strconv"
 
 	"cube/api"
+	"cube/command/cli"
 )
 
-func newNamespaceList(m *Meta) *command {
-	var read readFlags
-	return &command{
-		meta: m, name: "namespace list",
-		synopsis:    "List namespaces and their quota usage",
-		description: "Lists the namespaces that have jobs or a quota, and their reserved resources.",
-		example:     "$ cube namespace list",
-		flags:       read.declare,
-		run: readAndShow(&read, "listing namespaces",
-			func(ctx context.Context, s *session, c api.Cluster, _ []string) ([]*api.Namespace, error) {
-				return query(ctx, s, &read, c.ListNamespaces)
+func newNamespaceList(m *cli.Meta) *cli.Command {
+	var read cli.ReadFlags
+	return &cli.Command{
+		Meta: m, Name: "namespace list",
+		Synopsis:    "List namespaces and their quota usage",
+		Description: "Lists the namespaces that have jobs or a quota, and their reserved resources.",
+		Example:     "$ cube namespace list",
+		Flags:       read.Declare,
+		Run: cli.ReadAndShow(&read, "listing namespaces",
+			func(ctx context.Context, s *cli.Session, c api.Cluster, _ []string) ([]*api.Namespace, error) {
+				return cli.Query(ctx, s, &read, c.ListNamespaces)
 			}, printNamespaces),
 	}
 }
 
-func printNamespaces(s *session, f format, all []*api.Namespace) {
+func printNamespaces(s *cli.Session, f cli.Format, all []*api.Namespace) {
 	columns := []string{"Name", "Jobs", "Instances", "CPU", "Memory"}
 	hasPreviews := slices.ContainsFunc(all, func(n *api.Namespace) bool { return n.Preview != nil })
 	if hasPreviews {
@@ -32,7 +33,7 @@ func printNamespaces(s *session, f format, all []*api.Namespace) {
 	if slices.ContainsFunc(all, func(n *api.Namespace) bool { return len(n.HostJobs) > 0 }) {
 		columns = append(columns, "Host access")
 	}
-	t := newTable(columns...)
+	t := cli.NewTable(columns...)
 	for _, n := range all {
 		instances, cpu, memory := quotaUsage(n, "")
 		row := []string{n.Name, strconv.Itoa(n.Jobs), instances, cpu, memory}
@@ -45,7 +46,7 @@ func printNamespaces(s *session, f format, all []*api.Namespace) {
 		if len(n.HostJobs) > 0 {
 			hostAccess = "yes"
 		}
-		t.add(append(row, hostAccess)[:len(columns)]...)
+		t.Add(append(row, hostAccess)[:len(columns)]...)
 	}
-	s.printTable(f, t)
+	s.PrintTable(f, t)
 }

@@ -10,15 +10,16 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/command/cli"
 )
 
-func newNamespaceSet(m *Meta) *command {
-	var read readFlags
+func newNamespaceSet(m *cli.Meta) *cli.Command {
+	var read cli.ReadFlags
 	var change api.Quota
-	return &command{
-		meta: m, name: "namespace set", args: "<namespace>", min: 1, max: 1, predict: predictNamespaces,
-		synopsis: "Set or remove a namespace's quota",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "namespace set", Args: "<namespace>", Min: 1, Max: 1, Predict: cli.PredictNamespaces,
+		Synopsis: "Set or remove a namespace's quota",
+		Description: `
 Limits the total resources that a namespace's instances can reserve. Instances that would exceed a limit wait until
 there is enough quota. Lowering a limit does not stop running instances.
 
@@ -32,12 +33,12 @@ names below example.com. Use 'any' to remove the list, or 'none' to allow no rou
 
 -previews reserves the namespace for 'cube task run -preview'. Its previews share its grants, secrets and quota. Point
 all names below the -preview-domain at the cluster.`,
-		example: `
+		Example: `
 $ cube namespace set shop -cpu 20 -memory 64GiB -instances 200
 $ cube namespace set shop -cpu none
 $ cube namespace set review -previews 10 -preview-domain pr.example.com
 $ cube namespace set shop -hosts 'shop.example.com,*.shop.example.com'`,
-		flags: func(f *flag.FlagSet) {
+		Flags: func(f *flag.FlagSet) {
 			f.Func("cpu", "Maximum number of `cores`, or 'none'.",
 				limitFlag(&change.CPU, parseCoreLimit, "a number of cores such as 20 or 0.5"))
 			f.Func("memory", "Maximum memory `size`, such as 64GiB, or 'none'.",
@@ -50,19 +51,19 @@ $ cube namespace set shop -hosts 'shop.example.com,*.shop.example.com'`,
 			f.Func("previews", "Maximum `number` of previews, or 'none' to allow jobs instead.",
 				limitFlag(&change.Previews, parseInstanceLimit, "a whole number such as 10"))
 			f.Func("preview-domain", "The `domain` below which previews get their hosts.", func(text string) error {
-				return nonEmpty(&change.PreviewDomain)(api.CanonicalHost(text))
+				return cli.NonEmpty(&change.PreviewDomain)(api.CanonicalHost(text))
 			})
-			read.declareData(f)
+			read.DeclareData(f)
 		},
-		run: readAndShow(&read, "setting the quota for %q",
-			func(ctx context.Context, s *session, c api.Cluster, args []string) (*api.Namespace, error) {
+		Run: cli.ReadAndShow(&read, "setting the quota for %q",
+			func(ctx context.Context, s *cli.Session, c api.Cluster, args []string) (*api.Namespace, error) {
 				if change == (api.Quota{}) {
 					return nil, errors.New("at least one of -cpu, -memory, -instances, -stored, -hosts or -previews is required")
 				}
-				return write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Namespace, error) {
+				return cli.Write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Namespace, error) {
 					return c.SetQuota(ctx, args[0], change, w)
 				})
-			}, func(s *session, f format, n *api.Namespace) {
+			}, func(s *cli.Session, f cli.Format, n *api.Namespace) {
 				n.Blocked = nil // The scheduler hasn't seen the new limits yet.
 				printNamespace(s, f, n)
 			}),

@@ -7,19 +7,21 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/command/cli"
+	"cube/command/show"
 )
 
-func newNamespaceStatus(m *Meta) *command {
-	var read readFlags
-	return &command{
-		meta: m, name: "namespace status", args: "<namespace>", min: 1, max: 1, predict: predictNamespaces,
-		synopsis:    "Show a namespace and its quota",
-		description: "Shows a namespace's quota, how much of it is in use, and which jobs it is blocking.",
-		example:     "$ cube namespace status shop",
-		flags:       read.declare,
-		run: readAndShow(&read, "reading namespace %q",
-			func(ctx context.Context, s *session, c api.Cluster, args []string) (*api.Namespace, error) {
-				return query(ctx, s, &read, func(ctx context.Context, q api.Query) (*api.Namespace,
+func newNamespaceStatus(m *cli.Meta) *cli.Command {
+	var read cli.ReadFlags
+	return &cli.Command{
+		Meta: m, Name: "namespace status", Args: "<namespace>", Min: 1, Max: 1, Predict: cli.PredictNamespaces,
+		Synopsis:    "Show a namespace and its quota",
+		Description: "Shows a namespace's quota, how much of it is in use, and which jobs it is blocking.",
+		Example:     "$ cube namespace status shop",
+		Flags:       read.Declare,
+		Run: cli.ReadAndShow(&read, "reading namespace %q",
+			func(ctx context.Context, s *cli.Session, c api.Cluster, args []string) (*api.Namespace, error) {
+				return cli.Query(ctx, s, &read, func(ctx context.Context, q api.Query) (*api.Namespace,
 					api.ReadMeta, error) {
 					return c.Namespace(ctx, args[0], q)
 				})
@@ -27,42 +29,42 @@ func newNamespaceStatus(m *Meta) *command {
 	}
 }
 
-func printNamespace(s *session, _ format, n *api.Namespace) {
+func printNamespace(s *cli.Session, _ cli.Format, n *api.Namespace) {
 	unlimited := " (no limit)"
 	if n.Preview != nil {
 		unlimited = " (counts in " + string(api.RootNamespace(n.Name)) + ")"
 	}
 	instances, cpu, memory := quotaUsage(n, unlimited)
-	var b block
-	b.add("Name", "%s", n.Name)
-	b.add("Jobs", "%d", n.Jobs)
-	b.add("Instances", "%s", instances)
-	b.add("CPU", "%s", cpu)
-	b.add("Memory", "%s", memory)
+	var b cli.Block
+	b.Add("Name", "%s", n.Name)
+	b.Add("Jobs", "%d", n.Jobs)
+	b.Add("Instances", "%s", instances)
+	b.Add("CPU", "%s", cpu)
+	b.Add("Memory", "%s", memory)
 	if n.Preview != nil {
-		b.add("Preview", "%s", describePreview(s, n.Preview))
+		b.Add("Preview", "%s", describePreview(s, n.Preview))
 	} else {
-		b.add("Stored", "%s of %s", api.FormatMiB((n.StoredBytes+1<<20-1)>>20),
+		b.Add("Stored", "%s of %s", api.FormatMiB((n.StoredBytes+1<<20-1)>>20),
 			api.FormatMiB(n.Quota.StoredLimit(api.RootNamespace(n.Name))>>20))
 	}
 	if limit := n.Quota.Previews; limit != nil {
-		b.add("Previews", "up to %d, at *.%s", *limit, n.Quota.PreviewDomain)
+		b.Add("Previews", "up to %d, at *.%s", *limit, n.Quota.PreviewDomain)
 	}
 	if hosts := n.Quota.Hosts; hosts != nil {
-		b.add("Hosts", "%s", cmp.Or(strings.Join(*hosts, ", "), "none"))
+		b.Add("Hosts", "%s", cmp.Or(strings.Join(*hosts, ", "), "none"))
 	}
 	if len(n.Blocked) > 0 {
-		b.add("Waiting", "%s", someNames(n.Blocked))
+		b.Add("Waiting", "%s", show.SomeNames(n.Blocked))
 	}
 	if len(n.HostJobs) > 0 {
-		b.add("Host access", "%s", someNames(n.HostJobs))
+		b.Add("Host access", "%s", show.SomeNames(n.HostJobs))
 	}
-	s.print(b.render(s.style))
+	s.Print(b.Render(s.Style))
 	if len(n.HostJobs) > 0 {
-		s.print("\nOnly operators and admins can change or enter anything here, until the jobs with host access are purged.\n")
+		s.Print("\nOnly operators and admins can change or enter anything here, until the jobs with host access are purged.\n")
 	}
 	if n.Exceeded() {
-		s.print("\nThe namespace is over its quota. Existing instances keep running, but new ones have to wait.\n")
+		s.Print("\nThe namespace is over its quota. Existing instances keep running, but new ones have to wait.\n")
 	}
 }
 

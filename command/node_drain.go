@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/command/cli"
+	"cube/command/show"
+	"cube/command/wait"
 )
 
 // drainFlags holds the flags for 'cube node drain'.
@@ -69,13 +72,13 @@ func (o *drainFlags) request() api.DrainRequest {
 	return r
 }
 
-func newNodeDrain(m *Meta) *command {
+func newNodeDrain(m *cli.Meta) *cli.Command {
 	var o drainFlags
-	return &command{
-		meta: m, name: "node drain", args: "<node>", min: 1, max: 1, predict: predictNodes,
-		mayLoseData: true,
-		synopsis:    "Move all instances off a node",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "node drain", Args: "<node>", Min: 1, Max: 1, Predict: cli.PredictNodes,
+		MayLoseData: true,
+		Synopsis:    "Move all instances off a node",
+		Description: `
 Drains a node: the scheduler stops placing instances on it, and moves the existing ones to other nodes. Each task's
 migrate block limits how many instances move at a time. The next instance moves when the previous one is healthy on
 its new node. Instances of batch jobs are allowed to finish. Instances of system jobs stop last. At the deadline, all
@@ -90,50 +93,50 @@ If Cube manages an edge's DNS records, the drain also waits until they are delet
 
 Waits until the drain is complete. If you press Ctrl-C, the command detaches and the drain continues. To cancel the
 drain, use -cancel.`,
-		example: `
+		Example: `
 $ cube node drain -deadline 30m -message 'kernel update' n2
 $ cube node drain -reboot n2
 $ cube node drain -cancel n2`,
-		flags: o.declare,
-		run: func(ctx context.Context, s *session, args []string) error {
+		Flags: o.declare,
+		Run: func(ctx context.Context, s *cli.Session, args []string) error {
 			if err := o.check(); err != nil {
 				return err
 			}
-			cluster, err := s.cluster()
+			cluster, err := s.Cluster()
 			if err != nil {
 				return err
 			}
-			id, err := resolveNode(ctx, cluster, args[0])
+			id, err := cli.ResolveNode(ctx, cluster, args[0])
 			if err != nil {
-				return failed(err, "reading node %q", args[0])
+				return cli.Failed(err, "reading node %q", args[0])
 			}
 			if o.cancel {
 				return cancelDrain(ctx, s, cluster, id, args[0], o.keepIneligible)
 			}
-			node, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.NodeView, error) {
+			node, err := cli.Write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.NodeView, error) {
 				return cluster.DrainNode(ctx, id, o.request(), w)
 			})
 			if err != nil {
-				return failed(err, "draining node %q", args[0])
+				return cli.Failed(err, "draining node %q", args[0])
 			}
 			if o.detach {
-				fmt.Fprintf(s.Stdout, "Node %s (%s): %s\n", printable(node.Name), format{}.id(node.ID),
-					printable(drainText(node.Drain, s.Now())))
+				fmt.Fprintf(s.Stdout, "Node %s (%s): %s\n", cli.Printable(node.Name), cli.Format{}.ID(node.ID),
+					cli.Printable(show.DrainText(node.Drain, s.Now())))
 				return nil
 			}
-			return followDrain(ctx, s, cluster, node)
+			return wait.ForDrain(ctx, s, cluster, node)
 		},
 	}
 }
 
-func cancelDrain(ctx context.Context, s *session, cluster api.Cluster, id, nameOrID string, keep bool) error {
-	node, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.NodeView, error) {
+func cancelDrain(ctx context.Context, s *cli.Session, cluster api.Cluster, id, nameOrID string, keep bool) error {
+	node, err := cli.Write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.NodeView, error) {
 		return cluster.CancelDrain(ctx, id, api.CancelDrainRequest{KeepIneligible: keep}, w)
 	})
 	if err != nil {
-		return failed(err, "cancelling the drain on node %q", nameOrID)
+		return cli.Failed(err, "cancelling the drain on node %q", nameOrID)
 	}
-	fmt.Fprintf(s.Stdout, "Cancelled the drain on node %s (%s). The node is %s\n", printable(node.Name),
-		format{}.id(node.ID), eligibility(node))
+	fmt.Fprintf(s.Stdout, "Cancelled the drain on node %s (%s). The node is %s\n", cli.Printable(node.Name),
+		cli.Format{}.ID(node.ID), eligibility(node))
 	return nil
 }

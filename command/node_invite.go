@@ -9,24 +9,26 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/command/cli"
+	"cube/command/show"
 )
 
-func newInvite(m *Meta, role api.Role) *command {
-	var read readFlags
+func newInvite(m *cli.Meta, role api.Role) *cli.Command {
+	var read cli.ReadFlags
 	request := api.NodeInvitationRequest{Role: role}
-	name := groupOf(role) + " invite"
-	return &command{
-		meta: m, name: name, synopsis: fmt.Sprintf("Create an invitation for new %ss", role),
-		description: fmt.Sprintf(`
+	name := show.GroupOf(role) + " invite"
+	return &cli.Command{
+		Meta: m, Name: name, Synopsis: fmt.Sprintf("Create an invitation for new %ss", role),
+		Description: fmt.Sprintf(`
 Creates an invitation that lets %ss join without being accepted one by one, and prints what to run on them.
 Keep the invitation secret until it is used up or expires.
 
 To list invitations, run 'cube operator trust status'. To revoke one, run 'cube operator trust revoke-invite'.`, role),
-		example: fmt.Sprintf(`
+		Example: fmt.Sprintf(`
 $ cube %[1]s
 $ cube %[1]s -count 2 -for 24h -t '{{.Invitation}}' > invitation`, name),
-		flags: func(f *flag.FlagSet) {
-			read.declareData(f)
+		Flags: func(f *flag.FlagSet) {
+			read.DeclareData(f)
 			if role == api.RoleClient {
 				f.BoolVar(&request.Edge, "edge", false, "Invite edge nodes, which receive the private keys for HTTPS.")
 			}
@@ -34,18 +36,18 @@ $ cube %[1]s -count 2 -for 24h -t '{{.Invitation}}' > invitation`, name),
 			f.DurationVar(&request.For, "for", time.Hour,
 				"How long the invitation is valid, as a `duration` of up to 720h. Default: 1h.")
 		},
-		run: readAndShow(&read, "creating an invitation",
-			func(ctx context.Context, s *session, c api.Cluster, _ []string) (*api.NewNodeInvitation, error) {
+		Run: cli.ReadAndShow(&read, "creating an invitation",
+			func(ctx context.Context, s *cli.Session, c api.Cluster, _ []string) (*api.NewNodeInvitation, error) {
 				if request.Count == 0 || request.For == 0 { // the API would treat 0 as the default
 					return nil, errors.New("-count and -for must be greater than 0")
 				}
-				return write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.NewNodeInvitation, error) {
+				return cli.Write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.NewNodeInvitation, error) {
 					return c.InviteMachines(ctx, request, w)
 				})
 			},
-			func(s *session, f format, i *api.NewNodeInvitation) {
+			func(s *cli.Session, f cli.Format, i *api.NewNodeInvitation) {
 				fmt.Fprintf(s.Stdout, "Created invitation %s for %s, valid for %s.\n\n",
-					f.id(i.ID), countOf(i.Remaining, roleText(i.Role, i.Edge)), duration(request.For))
+					f.ID(i.ID), cli.CountOf(i.Remaining, show.RoleText(i.Role, i.Edge)), cli.Duration(request.For))
 				fmt.Fprintf(s.Stdout, "On a machine with Cube's package, run this as root before Cube first starts:\n\n%s\n",
 					joinWithPackage(i))
 				fmt.Fprintf(s.Stdout, "Without the package, run:\n\n%s\n", joinByHand(i))
@@ -69,7 +71,7 @@ func joinByHand(i *api.NewNodeInvitation) string {
 		line += " -edge"
 	}
 	if i.Remaining > 1 {
-		return printable("CUBE_INVITE=" + i.Invitation + " " + line)
+		return cli.Printable("CUBE_INVITE=" + i.Invitation + " " + line)
 	}
-	return printable(line + " -invite " + i.Invitation)
+	return cli.Printable(line + " -invite " + i.Invitation)
 }

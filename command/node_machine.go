@@ -9,6 +9,7 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/command/cli"
 )
 
 // machine is a node, a server, or both. The cluster knows them as separate members with different IDs.
@@ -42,10 +43,10 @@ func (m machine) ids() (ids []string) {
 func (m machine) describe() string {
 	var roles []string
 	if m.NodeView != nil {
-		roles = append(roles, fmt.Sprintf("node %s (%s)", m.Name, format{}.id(m.ID)))
+		roles = append(roles, fmt.Sprintf("node %s (%s)", m.Name, cli.Format{}.ID(m.ID)))
 	}
 	if m.Server != nil {
-		roles = append(roles, fmt.Sprintf("server %s (%s)", m.Server.Name, format{}.id(m.Server.ID)))
+		roles = append(roles, fmt.Sprintf("server %s (%s)", m.Server.Name, cli.Format{}.ID(m.Server.ID)))
 	}
 	return strings.Join(roles, " and ")
 }

@@ -12,29 +12,31 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
+	"cube/command/cli"
+	"cube/command/wait"
 )
 
 // machineRecovery is a run of 'cube node recover'. It only uses restores, releases and a removal, which the guard
 // judges like any others.
 type machineRecovery struct {
-	read     readFlags
+	read     cli.ReadFlags
 	onlyPlan bool
 
-	s       *session
+	s       *cli.Session
 	cluster api.Cluster
-	monitor *monitor
+	monitor *wait.Monitor
 	plan    *api.NodeRecovery // is updated with the outcome
 	machine machine           // has no role if it was removed earlier
 }
 
-func newNodeRecover(m *Meta) *command {
+func newNodeRecover(m *cli.Meta) *cli.Command {
 	var r machineRecovery
-	return &command{
-		meta: m, name: "node recover", args: "<machine>", min: 1, max: 1, predict: predictMachines,
-		mayLoseData: true, replacesCopy: true,
-		readsInput: true,
-		synopsis:   "Recover from a lost machine",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "node recover", Args: "<machine>", Min: 1, Max: 1, Predict: cli.PredictMachines,
+		MayLoseData: true, ReplacesCopy: true,
+		ReadsInput: true,
+		Synopsis:   "Recover from a lost machine",
+		Description: `
 Shows where each volume of a lost machine goes and how much of it is lost, and asks once. It then restores the latest
 backups to nodes that can run their tasks, and removes the machine, also if it was a server. Make sure that the machine
 is switched off.
@@ -45,24 +47,24 @@ use 'cube volume restore'.
 
 If you press Ctrl-C, the restores continue. Run the command again to finish. In a script, give -machine-is-off, and
 -accept-loss for each volume.`,
-		example: `
+		Example: `
 $ cube node recover m2
 $ cube node recover -machine-is-off m2 -accept-loss data_db m2`,
-		flags: func(f *flag.FlagSet) {
+		Flags: func(f *flag.FlagSet) {
 			f.BoolVar(&r.onlyPlan, "plan", false, "Only show the plan.")
-			r.read.declareData(f)
+			r.read.DeclareData(f)
 		},
-		run: onCluster(&r.read, "recovering", r.run),
+		Run: cli.OnCluster(&r.read, "recovering", r.run),
 	}
 }
 
-func (r *machineRecovery) run(ctx context.Context, s *session, c api.Cluster, args []string) error {
+func (r *machineRecovery) run(ctx context.Context, s *cli.Session, c api.Cluster, args []string) error {
 	r.s = s
 	r.cluster = c
 	if err := r.find(ctx, args[0]); err != nil {
 		return err
 	}
-	if !r.read.printsData() {
+	if !r.read.PrintsData() {
 		r.printPlan()
 	}
 	if !r.onlyPlan && r.hasWork() {
@@ -80,14 +82,14 @@ func (r *machineRecovery) run(ctx context.Context, s *session, c api.Cluster, ar
 			return err
 		}
 	}
-	done, err := r.read.emit(r.s, r.plan)
+	done, err := r.read.Emit(r.s, r.plan)
 	if err != nil || len(r.blocked()) == 0 {
 		return err
 	}
 	if !done {
 		r.printBlocked()
 	}
-	return exitCode(exitNotPlaced)
+	return cli.ExitCode(cli.ExitNotPlaced)
 }
 
 // hasWork reports whether anything can be done before the user has decided about the blocked steps.
@@ -99,7 +101,7 @@ func (r *machineRecovery) hasWork() bool {
 func (r *machineRecovery) awaitDatabases(ctx context.Context) (err error) {
 	for _, step := range r.plan.Steps {
 		if step.Move != nil {
-			failure := awaitReplay(ctx, r.s, r.monitor, r.cluster, step.Move)
+			failure := wait.ForReplay(ctx, r.s, r.monitor, r.cluster, step.Move)
 			err = cmp.Or(err, failure)
 		}
 	}
@@ -117,7 +119,7 @@ func (r *machineRecovery) blocked() []api.RecoveryStep {
 }
 
 func (r *machineRecovery) fetchPlan(ctx context.Context, node string) (*api.NodeRecovery, error) {
-	return retry(ctx, r.s, shouldRetryWrite, func() (*api.NodeRecovery, error) {
+	return cli.Retry(ctx, r.s, cli.ShouldRetryWrite, func() (*api.NodeRecovery, error) {
 		return r.cluster.PlanNodeRecovery(ctx, node)
 	})
 }
@@ -128,7 +130,9 @@ func (r *machineRecovery) find(ctx context.Context, name string) error {
 	if code := api.CodeOf(noPlan); noPlan != nil && code != api.CodeNotFound && code != api.CodeConflict {
 		return noPlan
 	}
-	all, err := retry(ctx, r.s, serversAway, func() ([]machine, error) { return listMachines(ctx, r.cluster, false) })
+	all, err := cli.Retry(ctx, r.s, cli.ServersAway, func() ([]machine, error) {
+		return listMachines(ctx, r.cluster, false)
+	})
 	if err != nil {
 		return err
 	}
@@ -156,10 +160,11 @@ func (r *machineRecovery) find(ctx context.Context, name string) error {
 
 func (r *machineRecovery) printPlan() {
 	for _, name := range r.plan.Locked {
-		r.s.print(printable("Shared directory "+name+" keeps its files, and another node may then write to it") + "\n")
+		r.s.Print(cli.Printable("Shared directory "+name+" keeps its files, and another node may then write to it") +
+			"\n")
 	}
-	t := newTable("Volume", "Instance", "Size", "Plan", "Lost")
-	t.noTruncate = []string{"Volume", "Plan", "Lost"}
+	t := cli.NewTable("Volume", "Instance", "Size", "Plan", "Lost")
+	t.NoTruncate = []string{"Volume", "Plan", "Lost"}
 	for _, step := range r.plan.Steps {
 		size := "unknown"
 		if step.Size > 0 {
@@ -170,16 +175,16 @@ func (r *machineRecovery) printPlan() {
 		if step.Unused {
 			instance = "none (unused)"
 		}
-		t.add(step.Volume, instance, size, action, lost)
+		t.Add(step.Volume, instance, size, action, lost)
 	}
-	if len(t.rows) == 0 {
-		r.s.print(printable("No data is left to recover from "+r.plan.NodeName) + "\n")
+	if len(t.Rows) == 0 {
+		r.s.Print(cli.Printable("No data is left to recover from "+r.plan.NodeName) + "\n")
 		return
 	}
-	r.s.printTable(r.read.format(r.s), t)
-	r.s.print("\n")
+	r.s.PrintTable(r.read.Format(r.s), t)
+	r.s.Print("\n")
 	for _, step := range r.plan.Steps {
-		r.s.printWarnings(step.Warnings)
+		r.s.PrintWarnings(step.Warnings)
 	}
 }
 
@@ -187,7 +192,7 @@ func recoveryTexts(step *api.RecoveryStep) (action, lost string) {
 	switch step.Action {
 	case api.RecoverRestore:
 		return "restore to " + step.ToName, fmt.Sprintf("all writes since %s (%s ago)",
-			step.Until.UTC().Format("Jan 2 15:04:05 MST"), duration(step.Lost))
+			step.Until.UTC().Format("Jan 2 15:04:05 MST"), cli.Duration(step.Lost))
 	case api.RecoverSeed:
 		return "start from " + step.Seed, "all that the program has changed"
 	case api.RecoverEmpty:
@@ -204,21 +209,21 @@ func recoveryTexts(step *api.RecoveryStep) (action, lost string) {
 func (r *machineRecovery) printReasons() {
 	for _, step := range r.blocked() {
 		problem := strings.ReplaceAll(step.Problem, "\n", " ")
-		r.s.print(printable("Volume "+step.Volume+" is not recovered: "+problem) + "\n")
+		r.s.Print(cli.Printable("Volume "+step.Volume+" is not recovered: "+problem) + "\n")
 	}
 }
 
 func (r *machineRecovery) printBlocked() {
 	r.printReasons()
 	if !r.plan.Removed {
-		r.s.print(printable(r.plan.NodeName) + " stays in the cluster. ")
+		r.s.Print(cli.Printable(r.plan.NodeName) + " stays in the cluster. ")
 	}
-	r.s.print("To go on after that, run " + r.again() + "\n")
+	r.s.Print("To go on after that, run " + r.again() + "\n")
 }
 
 // ask gets the consent for all steps, from the flags or with one question.
 func (r *machineRecovery) ask() error {
-	consent := r.s.general.consent
+	consent := r.s.Flags.Consent
 	var flags []string
 	if !consent.SaysOff(r.plan.NodeID, r.plan.NodeName) {
 		flags = append(flags, "-machine-is-off "+r.plan.NodeName)
@@ -232,7 +237,7 @@ func (r *machineRecovery) ask() error {
 	if len(flags) == 0 {
 		return nil
 	}
-	if !r.s.isTerminal() || r.read.printsData() {
+	if !r.s.IsTerminal() || r.read.PrintsData() {
 		return fmt.Errorf("this needs your consent, so nothing was changed. To go ahead, add %s",
 			strings.Join(flags, " "))
 	}
@@ -241,16 +246,16 @@ func (r *machineRecovery) ask() error {
 		question = "Cube will also remove " + r.machine.describe() + ". " + question
 	}
 	r.printReasons()
-	if err := r.s.confirm(false, printable(question)); err != nil {
+	if err := r.s.Confirm(false, cli.Printable(question)); err != nil {
 		return err
 	}
 	consent.Off = slices.Concat(consent.Off, []string{r.plan.NodeID})
-	r.s.general.consent = consent
+	r.s.Flags.Consent = consent
 	return nil
 }
 
 func (r *machineRecovery) carryOut(ctx context.Context) error {
-	r.monitor = newMonitorFor(r.s, r.cluster, &r.read)
+	r.monitor = wait.NewMonitorFor(r.s, r.cluster, &r.read)
 	failures := r.forEachStep(ctx, r.startRestore)
 	if err := r.refusedOutright(failures); err != nil {
 		return err
@@ -264,7 +269,7 @@ func (r *machineRecovery) carryOut(ctx context.Context) error {
 	// The releases come last, so that their instances follow the restored volumes.
 	for i, err := range r.forEachStep(ctx, r.release) {
 		if step := &r.plan.Steps[i]; step.Releases() && err == nil {
-			r.monitor.log(true, printable("Released volume "+step.Volume))
+			r.monitor.Log(true, cli.Printable("Released volume "+step.Volume))
 		}
 		failures[i] = cmp.Or(failures[i], err)
 	}
@@ -307,7 +312,7 @@ func (r *machineRecovery) forEachStep(ctx context.Context,
 	errs, metas := make([]error, len(steps)), make([]api.WriteMeta, len(steps))
 	var running sync.WaitGroup
 	for i := range steps {
-		metas[i] = r.s.writeMeta()
+		metas[i] = r.s.WriteMeta()
 		running.Go(func() { errs[i] = do(ctx, &steps[i], metas[i]) })
 		if (i+1)%atOnce == 0 {
 			running.Wait()
@@ -315,8 +320,10 @@ func (r *machineRecovery) forEachStep(ctx context.Context,
 	}
 	running.Wait()
 	for i, err := range errs {
-		if err != nil && serversAway(err, 0) {
-			_, errs[i] = retry(ctx, r.s, serversAway, func() (any, error) { return nil, do(ctx, &steps[i], metas[i]) })
+		if err != nil && cli.ServersAway(err, 0) {
+			_, errs[i] = cli.Retry(ctx, r.s, cli.ServersAway, func() (any, error) {
+				return nil, do(ctx, &steps[i], metas[i])
+			})
 		}
 	}
 	return errs
@@ -332,13 +339,13 @@ func (r *machineRecovery) startRestore(ctx context.Context, step *api.RecoverySt
 }
 
 func (r *machineRecovery) follow(ctx context.Context, move *api.VolumeMove) error {
-	if err := cmp.Or(followVolumeMove(ctx, r.monitor, r.cluster, move), ctx.Err()); err != nil {
+	if err := cmp.Or(wait.ForVolumeMove(ctx, r.monitor, r.cluster, move), ctx.Err()); err != nil {
 		return err
 	}
 	if move.Failure != "" {
 		return fmt.Errorf("the restore failed: %s", move.Failure)
 	}
-	r.monitor.log(true, printable("Restored volume "+move.Volume.Name+" to "+move.ToName))
+	r.monitor.Log(true, cli.Printable("Restored volume "+move.Volume.Name+" to "+move.ToName))
 	return nil
 }
 
@@ -353,7 +360,7 @@ func (r *machineRecovery) releaseLocks(ctx context.Context) error {
 	if len(r.plan.Locked) == 0 {
 		return nil
 	}
-	_, err := write(ctx, r.s, func(ctx context.Context, w api.WriteMeta) (struct{}, error) {
+	_, err := cli.Write(ctx, r.s, func(ctx context.Context, w api.WriteMeta) (struct{}, error) {
 		return struct{}{}, r.cluster.ReleaseWriteLocks(ctx, r.plan.NodeID, w)
 	})
 	return err
@@ -367,7 +374,7 @@ func (r *machineRecovery) noteRemaining(ctx context.Context, failures []error) e
 	} else if err != nil {
 		for i, failure := range failures {
 			if failure != nil {
-				r.monitor.log(true, printable("Volume "+r.plan.Steps[i].Volume+": "+failure.Error()))
+				r.monitor.Log(true, cli.Printable("Volume "+r.plan.Steps[i].Volume+": "+failure.Error()))
 			}
 		}
 		return fmt.Errorf("%w. The volumes that were restored stay in use: see 'cube status'", err)
@@ -402,17 +409,19 @@ func (r *machineRecovery) remove(ctx context.Context) (err error) {
 		return fmt.Errorf("its volumes are recovered, but the machine was not removed: %w", err)
 	}
 	r.plan.Removed = true
-	if !r.read.printsData() {
-		removal.print(r.s, format{}, r.machine)
+	if !r.read.PrintsData() {
+		removal.print(r.s, cli.Format{}, r.machine)
 		if r.machine.Server != nil {
-			r.s.print("The cluster now has one server fewer. To replace it, run 'cube server invite'. If a pipeline's CUBE_ADDR names it, change that.\n")
+			r.s.Print("The cluster now has one server fewer. To replace it, run 'cube server invite'. If a pipeline's CUBE_ADDR names it, change that.\n")
 		}
 	}
 	return nil
 }
 
 func (r *machineRecovery) checkServerLost(ctx context.Context) error {
-	peers, err := retry(ctx, r.s, serversAway, func() ([]api.RaftPeer, error) { return r.cluster.RaftPeers(ctx) })
+	peers, err := cli.Retry(ctx, r.s, cli.ServersAway, func() ([]api.RaftPeer, error) {
+		return r.cluster.RaftPeers(ctx)
+	})
 	if slices.ContainsFunc(peers, func(p api.RaftPeer) bool { return p.ID == r.machine.Server.ID && p.Alive }) {
 		return errors.New("its server is still running")
 	}

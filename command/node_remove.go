@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"cube/api"
+	"cube/command/cli"
 )
 
 // machineRemoval holds the flags of 'cube node remove'.
@@ -15,15 +16,15 @@ type machineRemoval struct {
 	force, yes bool
 }
 
-func newNodeRemove(m *Meta) *command {
-	var read readFlags
+func newNodeRemove(m *cli.Meta) *cli.Command {
+	var read cli.ReadFlags
 	var r machineRemoval
-	return &command{
-		meta: m, name: "node remove", args: "<machine>", min: 1, max: 1, predict: predictMachines,
-		mayLoseData: true,
-		readsInput:  true,
-		synopsis:    "Remove a client or server and revoke its access",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "node remove", Args: "<machine>", Min: 1, Max: 1, Predict: cli.PredictMachines,
+		MayLoseData: true,
+		ReadsInput:  true,
+		Synopsis:    "Remove a client or server and revoke its access",
+		Description: `
 Removes a machine from the cluster, whether it is a client, a server or both. If one of its roles can't be removed,
 neither is. <machine> is a name, an ID or an ID prefix. If a new machine has the same name as the old one, the name
 refers to the old one. With -force, you must specify the ID in that case.
@@ -38,12 +39,12 @@ DATA-DIR/client, which holds the machine's volumes.
 To retire a running machine, drain it first. To cut off a compromised machine immediately, use -force. Cube replaces
 its instances on other nodes. The removed agent stops its local instances as soon as a server rejects the connection,
 but don't rely on that if the machine is compromised.`,
-		example: `
+		Example: `
 $ cube node remove n2
 $ cube node remove -force 5e7e850c
 $ cube node remove -only server m3`,
-		flags: func(f *flag.FlagSet) {
-			read.declareData(f)
+		Flags: func(f *flag.FlagSet) {
+			read.DeclareData(f)
 			f.BoolVar(&r.force, "force", false,
 				"Remove the node even if that causes its instances to start on other nodes.")
 			f.BoolVar(&r.yes, "yes", false, "Do not ask before removing the server of a running machine.")
@@ -55,11 +56,11 @@ $ cube node remove -only server m3`,
 				return nil
 			})
 		},
-		run: readAndShow(&read, "removing %q", r.run, r.print),
+		Run: cli.ReadAndShow(&read, "removing %q", r.run, r.print),
 	}
 }
 
-func (r *machineRemoval) run(ctx context.Context, s *session, c api.Cluster, args []string) (machine, error) {
+func (r *machineRemoval) run(ctx context.Context, s *cli.Session, c api.Cluster, args []string) (machine, error) {
 	if r.only == api.RoleClient {
 		return r.removeClient(ctx, s, c, args[0])
 	}
@@ -80,28 +81,29 @@ func (r *machineRemoval) run(ctx context.Context, s *session, c api.Cluster, arg
 	return r.removeClient(ctx, s, c, args[0])
 }
 
-func (r *machineRemoval) removeClient(ctx context.Context, s *session, c api.Cluster, name string) (machine, error) {
-	n, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.NodeView, error) {
+func (r *machineRemoval) removeClient(ctx context.Context, s *cli.Session, c api.Cluster,
+	name string) (machine, error) {
+	n, err := cli.Write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.NodeView, error) {
 		return c.RemoveNode(ctx, name, api.NodeRemoval{Force: r.force}, w)
 	})
 	return machine{NodeView: n}, err
 }
 
 // removeServer removes both roles in one request, so that a refusal leaves both in place.
-func (r *machineRemoval) removeServer(ctx context.Context, s *session, c api.Cluster, m machine) (err error) {
+func (r *machineRemoval) removeServer(ctx context.Context, s *cli.Session, c api.Cluster, m machine) (err error) {
 	removal := api.ServerRemoval{Force: r.force}
 	if m.NodeView != nil {
 		removal.Node = m.ID
 	}
 	// The user may have meant a dead machine that has been removed already, and whose replacement has the same name.
 	if m.running() {
-		err = s.confirm(r.yes, printable("The machine is still running. Remove "+m.describe()+"?"))
+		err = s.Confirm(r.yes, cli.Printable("The machine is still running. Remove "+m.describe()+"?"))
 		if err != nil {
 			err = fmt.Errorf("the machine with %s is still running: %w", m.describe(), err)
 		}
 	}
 	if err == nil {
-		_, err = write(ctx, s, func(ctx context.Context, w api.WriteMeta) (struct{}, error) {
+		_, err = cli.Write(ctx, s, func(ctx context.Context, w api.WriteMeta) (struct{}, error) {
 			return struct{}{}, c.RemovePeer(ctx, m.Server.ID, removal, w)
 		})
 	}
@@ -111,12 +113,12 @@ func (r *machineRemoval) removeServer(ctx context.Context, s *session, c api.Clu
 	return err
 }
 
-func (r *machineRemoval) print(s *session, _ format, m machine) {
-	s.print(printable("Removed "+m.describe()) + "\n")
+func (r *machineRemoval) print(s *cli.Session, _ cli.Format, m machine) {
+	s.Print(cli.Printable("Removed "+m.describe()) + "\n")
 	if r.only == api.RoleServer && m.running() {
-		s.print("Its agent shuts down in a few seconds. If it also runs a client, restart it now with -client -join HOST and without -server.\n")
+		s.Print("Its agent shuts down in a few seconds. If it also runs a client, restart it now with -client -join HOST and without -server.\n")
 	}
 	if m.Server != nil {
-		s.print("The server's disk still holds the cluster's keys. If someone else could read the disk, run 'cube operator trust rotate' and change your secrets.\n")
+		s.Print("The server's disk still holds the cluster's keys. If someone else could read the disk, run 'cube operator trust rotate' and change your secrets.\n")
 	}
 }

@@ -9,15 +9,17 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
+	"cube/command/cli"
+	"cube/command/show"
 )
 
-func newNodeStatus(m *Meta) *command {
-	var read readFlags
+func newNodeStatus(m *cli.Meta) *cli.Command {
+	var read cli.ReadFlags
 	var self bool
-	return &command{
-		meta: m, name: "node status", args: "[node]", max: 1, predict: predictNodes,
-		synopsis: "List nodes or show a node's status",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "node status", Args: "[node]", Max: 1, Predict: cli.PredictNodes,
+		Synopsis: "List nodes or show a node's status",
+		Description: `
 Lists the nodes with their reserved and total CPU, memory and disk, and when they were last seen. Problems, such as an
 unresponsive Docker engine, are listed below the table.
 
@@ -25,65 +27,65 @@ With a node's name, ID or ID prefix, shows that node: its resources and their us
 drivers, attributes, drain progress, and recent events.
 
 With -verbose, also shows terminated instances and all attributes.`,
-		example: `
+		Example: `
 $ cube node status
 $ cube node status 5e7e850c
 $ cube node status -self`,
-		flags: func(f *flag.FlagSet) {
-			read.declare(f)
+		Flags: func(f *flag.FlagSet) {
+			read.Declare(f)
 			f.BoolVar(&self, "self", false, "Show the status of the local node.")
 		},
-		run: func(ctx context.Context, s *session, args []string) error {
-			if err := read.check(); err != nil {
+		Run: func(ctx context.Context, s *cli.Session, args []string) error {
+			if err := read.Check(); err != nil {
 				return err
 			}
 			if self && len(args) > 0 {
 				return errors.New("-self cannot be combined with a node argument")
 			}
-			cluster, err := s.cluster()
+			cluster, err := s.Cluster()
 			if err != nil {
 				return err
 			}
 			if self {
 				id, err := selfNode(ctx, cluster)
 				if err != nil {
-					return failed(err, "looking up the local node")
+					return cli.Failed(err, "looking up the local node")
 				}
 				args = []string{id}
 			}
 			if len(args) == 1 {
 				return nodeDetail(ctx, s, cluster, &read, args[0])
 			}
-			nodes, err := query(ctx, s, &read, cluster.ListNodes)
+			nodes, err := cli.Query(ctx, s, &read, cluster.ListNodes)
 			if err != nil {
-				return failed(err, "listing nodes")
+				return cli.Failed(err, "listing nodes")
 			}
-			if done, err := read.emit(s, nodes); done {
+			if done, err := read.Emit(s, nodes); done {
 				return err
 			}
-			refused := readRefusedClients(ctx, s, cluster, api.Query{Stale: read.stale})
-			waiting := waitingText(readWaitingMachines(ctx, s, cluster, api.Query{Stale: read.stale}))
+			refused := show.ReadRefusedClients(ctx, s, cluster, api.Query{Stale: read.Stale})
+			waiting := show.WaitingText(show.ReadWaitingMachines(ctx, s, cluster, api.Query{Stale: read.Stale}))
 			if len(nodes) == 0 && (len(refused) > 0 || waiting != "") {
-				s.print("No nodes\n")
+				s.Print("No nodes\n")
 			} else {
-				printNodes(s, read.format(s), nodes)
+				printNodes(s, read.Format(s), nodes)
 			}
-			s.print(waiting + refusedText(read.format(s), refused))
+			s.Print(waiting + show.RefusedText(read.Format(s), refused))
 			return nil
 		},
 	}
 }
 
-func printNodes(s *session, f format, nodes []*api.NodeView) {
+func printNodes(s *cli.Session, f cli.Format, nodes []*api.NodeView) {
 	if len(nodes) == 0 {
-		s.print("No nodes. To add one, run this on another machine: cube agent -client -join <server>\n")
+		s.Print("No nodes. To add one, run this on another machine: cube agent -client -join <server>\n")
 		return
 	}
-	t := newTable("ID", "Name", "DC", "Status", "Eligibility", "CPU", "Memory", "Disk Used", "Running", "Version",
+	t := cli.NewTable("ID", "Name", "DC", "Status", "Eligibility", "CPU", "Memory", "Disk Used", "Running", "Version",
 		"Last Contact")
-	t.colorColumn(3, s.style.state)
-	t.colorColumn(4, s.style.state)
-	t.optional = []string{"Version", "DC", "Disk Used"}
+	t.ColorColumn(3, s.Style.State)
+	t.ColorColumn(4, s.Style.State)
+	t.Optional = []string{"Version", "DC", "Disk Used"}
 	var notes, edges []string
 	named := map[string]int{}
 	for _, n := range nodes {
@@ -95,47 +97,47 @@ func printNodes(s *session, f format, nodes []*api.NodeView) {
 		}
 	}
 	for _, n := range nodes {
-		t.add(f.id(n.ID), n.Name, n.Datacenter, nodeStatusOf(n), eligibility(n),
-			cpuShare(n.Held.CPU, n.Resources.CPU),
-			mibShare(n.Held.Memory, n.Resources.Memory), diskUsed(n), runningOn(n),
-			n.Version, f.ago(n.LastContact))
+		t.Add(f.ID(n.ID), n.Name, n.Datacenter, nodeStatusOf(n), eligibility(n),
+			cli.CPUShare(n.Held.CPU, n.Resources.CPU),
+			cli.MiBShare(n.Held.Memory, n.Resources.Memory), diskUsed(n), runningOn(n),
+			n.Version, f.Ago(n.LastContact))
 		name := n.Name
 		if named[n.Name] > 1 {
-			name += " (" + f.id(n.ID) + ")"
+			name += " (" + f.ID(n.ID) + ")"
 		}
 		switch {
 		case n.Status == api.NodeDown && named[n.Name] > 1:
-			notes = append(notes, printable(name+": another node has the same name. To remove this node, run 'cube node remove "+f.id(n.ID)+"'"))
+			notes = append(notes, cli.Printable(name+": another node has the same name. To remove this node, run 'cube node remove "+f.ID(n.ID)+"'"))
 		case n.Drain != nil:
-			notes = append(notes, printable(name+": "+drainText(n.Drain, f.now)))
+			notes = append(notes, cli.Printable(name+": "+show.DrainText(n.Drain, f.Now)))
 		case n.Ineligible && n.EligibilityBy+n.EligibilityReason != "":
-			notes = append(notes, printable(name+": "+eligibilityText(f, n)))
+			notes = append(notes, cli.Printable(name+": "+eligibilityText(f, n)))
 		}
 		for _, problem := range wording.NodeProblems(&n.Node, !n.Connected) {
-			notes = append(notes, printable(name+": "+problem))
+			notes = append(notes, cli.Printable(name+": "+problem))
 		}
 	}
-	s.printTable(f, t)
+	s.PrintTable(f, t)
 	if len(nodes) > 1 {
-		s.print("\n" + nodesSummary(nodes) + "\n")
+		s.Print("\n" + nodesSummary(nodes) + "\n")
 	}
 	if len(edges) > 0 {
-		s.print("\nEdge nodes: " + printable(strings.Join(edges, ", ")) + "\n")
+		s.Print("\nEdge nodes: " + cli.Printable(strings.Join(edges, ", ")) + "\n")
 	}
 	if len(notes) > 0 {
-		s.print("\n")
+		s.Print("\n")
 	}
 	for _, note := range notes {
-		s.print(note + "\n")
+		s.Print(note + "\n")
 	}
 }
 
 // diskUsed shows what is used instead of what is reserved, because hardly any task reserves disk space.
 func diskUsed(n *api.NodeView) string {
 	if n.Load == nil || n.Load.DiskTotal == 0 || n.Status == api.NodeDown {
-		return unknownValue
+		return show.UnknownValue
 	}
-	return mibShare(n.Load.Disk, n.Load.DiskTotal)
+	return cli.MiBShare(n.Load.Disk, n.Load.DiskTotal)
 }
 
 // runningOn formats the node's running and total instance counts, such as "3/4".
@@ -162,8 +164,8 @@ func nodesSummary(nodes []*api.NodeView) string {
 		}
 		held, total = held.Add(n.Held), total.Add(n.Resources)
 	}
-	return fmt.Sprintf("%s: %s; reserved: CPU %s, memory %s", countOf(len(nodes), "node"), nodesLine(&c),
-		cpuShare(held.CPU, total.CPU), mibShare(held.Memory, total.Memory))
+	return fmt.Sprintf("%s: %s; reserved: CPU %s, memory %s", cli.CountOf(len(nodes), "node"), nodesLine(&c),
+		cli.CPUShare(held.CPU, total.CPU), cli.MiBShare(held.Memory, total.Memory))
 }
 
 // selfNode returns the ID of the agent's own node.
@@ -192,12 +194,12 @@ func eligibility(n *api.NodeView) string {
 }
 
 // eligibilityText is like eligibility, but also says when it was last changed, by whom and why.
-func eligibilityText(f format, n *api.NodeView) string {
+func eligibilityText(f cli.Format, n *api.NodeView) string {
 	text := eligibility(n)
 	if n.EligibilityAt.IsZero() {
 		return text
 	}
-	text += " since " + f.ago(n.EligibilityAt)
+	text += " since " + f.Ago(n.EligibilityAt)
 	if n.Drain != nil {
 		return text // The drain summary already shows the user and reason.
 	}

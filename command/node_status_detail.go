@@ -10,6 +10,8 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
+	"cube/command/cli"
+	"cube/command/show"
 )
 
 const (
@@ -31,58 +33,59 @@ type nodeReport struct {
 	Events    []*api.EventView `json:",omitempty"` // recent events, oldest first
 }
 
-func nodeDetail(ctx context.Context, s *session, cluster api.Cluster, read *readFlags, nameOrID string) error {
-	node, err := query(ctx, s, read, func(ctx context.Context, q api.Query) (*api.NodeView, api.ReadMeta, error) {
+func nodeDetail(ctx context.Context, s *cli.Session, cluster api.Cluster, read *cli.ReadFlags, nameOrID string) error {
+	node, err := cli.Query(ctx, s, read, func(ctx context.Context, q api.Query) (*api.NodeView, api.ReadMeta, error) {
 		return cluster.Node(ctx, nameOrID, q)
 	})
 	if err != nil {
-		return failed(err, "reading node %q", nameOrID)
+		return cli.Failed(err, "reading node %q", nameOrID)
 	}
-	awaitUsage := readUsageAsync(ctx, s, cluster, api.UsageQuery{Nodes: []string{node.ID}, Stale: read.stale})
+	awaitUsage := show.ReadUsageAsync(ctx, s, cluster, api.UsageQuery{Nodes: []string{node.ID}, Stale: read.Stale})
 	report := nodeReport{NodeView: node}
 	report.Instances,
-		err = query(ctx, s, read, func(ctx context.Context, q api.Query) ([]*api.Allocation, api.ReadMeta, error) {
+		err = cli.Query(ctx, s, read, func(ctx context.Context, q api.Query) ([]*api.Allocation, api.ReadMeta, error) {
 		return cluster.NodeAllocations(ctx, node.ID, q)
 	})
 	if err != nil {
-		return failed(err, "listing allocations on node %q", nameOrID)
+		return cli.Failed(err, "listing allocations on node %q", nameOrID)
 	}
 	if node.Drain.Active() {
 		report.Draining,
-			err = query(ctx, s, read, func(ctx context.Context, q api.Query) (*api.DrainStatus, api.ReadMeta, error) {
-			return cluster.NodeDrain(ctx, node.ID, q)
-		})
+			err = cli.Query(ctx, s, read,
+			func(ctx context.Context, q api.Query) (*api.DrainStatus, api.ReadMeta, error) {
+				return cluster.NodeDrain(ctx, node.ID, q)
+			})
 		if err != nil {
-			return failed(err, "reading drain status for node %q", nameOrID)
+			return cli.Failed(err, "reading drain status for node %q", nameOrID)
 		}
 	}
 	report.Events = latestPerTopic(eventsOfNode(ctx, s, cluster, node.ID), nodeEvents)
 	used := awaitUsage()
 	report.Usage = used.UsageReport
-	if done, err := read.emit(s, report); done {
+	if done, err := read.Emit(s, report); done {
 		return err
 	}
-	f := read.format(s)
+	f := read.Format(s)
 	printNode(s, f, node)
 	if report.Draining != nil {
-		s.section("Drain")
+		s.Section("Drain")
 		for _, line := range report.Draining.Lines() {
-			s.print(printable(line) + "\n")
+			s.Print(cli.Printable(line) + "\n")
 		}
 	}
-	printResources(s, f, node, used.sum(report.Instances))
+	printResources(s, f, node, used.Sum(report.Instances))
 	printNodeInstances(s, f, report.Instances, used)
 	printDevices(s, f, node)
-	printNodeVolumes(s, f, node)
+	show.NodeVolumes(s, f, node)
 	printDrivers(s, node)
 	printAttributes(s, f, node)
 	printPairs(s, "Meta", node.Meta)
-	printRecent(s, f, report.Events)
+	show.RecentEvents(s, f, report.Events)
 	return nil
 }
 
 // eventsOfNode returns a node's recent events.
-func eventsOfNode(ctx context.Context, s *session, cluster api.Cluster, node string) (events []*api.EventView) {
+func eventsOfNode(ctx context.Context, s *cli.Session, cluster api.Cluster, node string) (events []*api.EventView) {
 	ctx, cancel := context.WithTimeout(ctx, nodeEventsTimeout)
 	defer cancel()
 	request := api.EventRequest{Node: node, Topics: []api.Topic{api.TopicNode, api.TopicAllocation},
@@ -91,7 +94,7 @@ func eventsOfNode(ctx context.Context, s *session, cluster api.Cluster, node str
 		events = append(events, b.Events...)
 		return nil
 	})
-	s.warnIfUnknown("the recent events", err)
+	s.WarnIfUnknown("the recent events", err)
 	return events
 }
 
@@ -109,11 +112,11 @@ func latestPerTopic(events []*api.EventView, n int) []*api.EventView {
 	return kept
 }
 
-func printNode(s *session, f format, n *api.NodeView) {
-	var b block
-	b.add("ID", "%s", n.ID)
-	b.add("Name", "%s", n.Name)
-	b.add("Datacenter", "%s", n.Datacenter)
+func printNode(s *cli.Session, f cli.Format, n *api.NodeView) {
+	var b cli.Block
+	b.Add("ID", "%s", n.ID)
+	b.Add("Name", "%s", n.Name)
+	b.Add("Datacenter", "%s", n.Datacenter)
 	address := n.Address
 	if alias := n.LoopbackAlias(); alias != "" {
 		address += " (from containers: " + alias + ")"
@@ -121,47 +124,47 @@ func printNode(s *session, f format, n *api.NodeView) {
 	if external := n.ExternalAddress(); external != "" {
 		address += " (from other networks: " + external + ")"
 	}
-	b.add("Address", "%s", address)
+	b.Add("Address", "%s", address)
 	if private := n.Network.Address; private.IsValid() {
-		b.add("Private IP", "%s", private)
+		b.Add("Private IP", "%s", private)
 	}
 	if tunnel := wording.Tunnel(&n.Node); tunnel != "" {
-		b.add("Tunnel", "%s", tunnel)
+		b.Add("Tunnel", "%s", tunnel)
 	}
 	if e := n.Edge; e != nil {
-		b.add("Edge", "HTTP port %d, HTTPS port %d", e.HTTPPort, e.HTTPSPort)
+		b.Add("Edge", "HTTP port %d, HTTPS port %d", e.HTTPPort, e.HTTPSPort)
 		if e.Local {
-			b.add("Routes", "%s", wording.LocalEdge(n.Name))
+			b.Add("Routes", "%s", wording.LocalEdge(n.Name))
 		}
 		if !n.EdgeAllowed {
-			b.add("HTTPS", "not allowed. If you trust the node, run 'cube node edge -allow %.8s'", n.ID)
+			b.Add("HTTPS", "not allowed. If you trust the node, run 'cube node edge -allow %.8s'", n.ID)
 		}
 	}
-	b.add("Version", "%s", n.Version)
-	b.add("Status", "%s", nodeStatusOf(n))
-	b.addIf("Reason", wording.Reason(n.StatusReason))
-	b.add("Since", "%s", f.ago(n.StatusAt))
-	b.add("Eligibility", "%s", eligibilityText(f, n))
+	b.Add("Version", "%s", n.Version)
+	b.Add("Status", "%s", nodeStatusOf(n))
+	b.AddIf("Reason", wording.Reason(n.StatusReason))
+	b.Add("Since", "%s", f.Ago(n.StatusAt))
+	b.Add("Eligibility", "%s", eligibilityText(f, n))
 	if n.Drain != nil {
-		b.add("Drain", "%s", drainText(n.Drain, f.now))
+		b.Add("Drain", "%s", show.DrainText(n.Drain, f.Now))
 	}
-	b.add("Connected", "%s", yesNo(n.Connected))
-	b.add("Last Contact", "%s", f.ago(n.LastContact))
-	b.add("Running", "%d of %s", n.Running, countOf(n.Allocations, "instance"))
-	s.print(b.render(s.style))
+	b.Add("Connected", "%s", cli.YesNo(n.Connected))
+	b.Add("Last Contact", "%s", f.Ago(n.LastContact))
+	b.Add("Running", "%d of %s", n.Running, cli.CountOf(n.Allocations, "instance"))
+	s.Print(b.Render(s.Style))
 	if list := wording.NodeProblems(&n.Node, !n.Connected); len(list) > 0 {
-		s.section("Problems")
+		s.Section("Problems")
 		for _, line := range list {
-			s.print(printable(line) + "\n")
+			s.Print(cli.Printable(line) + "\n")
 		}
 	}
 }
 
 // printResources shows the node's capacity, reserved resources and actual usage.
-func printResources(s *session, f format, n *api.NodeView, sum usageSum) {
-	s.section("Resources")
-	t := newTable("", "Capacity", "Reserved", "Used by Instances", "Total Used")
-	t.blank = unknownValue
+func printResources(s *cli.Session, f cli.Format, n *api.NodeView, sum show.UsageSum) {
+	s.Section("Resources")
+	t := cli.NewTable("", "Capacity", "Reserved", "Used by Instances", "Total Used")
+	t.Blank = show.UnknownValue
 	load := n.Load
 	if load == nil || n.Status == api.NodeDown { // the load is stale if the node is down
 		load = &api.NodeLoad{}
@@ -172,67 +175,70 @@ func printResources(s *session, f format, n *api.NodeView, sum usageSum) {
 		if whole > 0 {
 			machine = share(loaded, whole)
 		}
-		t.add(name, format(total), reservedOf(format, held, total), used, machine)
+		t.Add(name, format(total), cli.ReservedOf(format, held, total), used, machine)
 	}
 	cpu, memory := "", ""
-	if sum.measured > 0 || sum.running == 0 {
-		cpu, memory = api.FormatCPU(sum.used.CPU), api.FormatMiB(sum.used.Memory)
+	if sum.Measured > 0 || sum.Running == 0 {
+		cpu, memory = api.FormatCPU(sum.Used.CPU), api.FormatMiB(sum.Used.Memory)
 	}
-	add("CPU", api.FormatCPU, cpuShare, n.Held.CPU, n.Resources.CPU, cpu, load.CPU, load.CPUTotal)
-	add("Memory", api.FormatMiB, mibShare, n.Held.Memory, n.Resources.Memory, memory, load.Memory, load.MemoryTotal)
-	add("Disk", api.FormatMiB, mibShare, n.Held.Disk, n.Resources.Disk, "", load.Disk, load.DiskTotal)
-	s.printTable(f, t)
+	add("CPU", api.FormatCPU, cli.CPUShare, n.Held.CPU, n.Resources.CPU, cpu, load.CPU, load.CPUTotal)
+	add("Memory", api.FormatMiB, cli.MiBShare, n.Held.Memory, n.Resources.Memory, memory, load.Memory, load.MemoryTotal)
+	add("Disk", api.FormatMiB, cli.MiBShare, n.Held.Disk, n.Resources.Disk, "", load.Disk, load.DiskTotal)
+	s.PrintTable(f, t)
 	if *load != (api.NodeLoad{}) {
-		s.print(fmt.Sprintf("Load average: %.2f (1 min), %.2f (5 min); uptime: %s\n", load.Load1, load.Load5,
-			duration(load.Uptime)))
+		s.Print(fmt.Sprintf("Load average: %.2f (1 min), %.2f (5 min); uptime: %s\n", load.Load1, load.Load5,
+			cli.Duration(load.Uptime)))
 	}
 }
 
 // printNodeInstances lists the instances on a node. Terminal instances are only shown with -verbose, except for failed
 // instances that have not been replaced.
-func printNodeInstances(s *session, f format, allocs []*api.Allocation, used usage) {
+func printNodeInstances(s *cli.Session, f cli.Format, allocs []*api.Allocation, used show.Usage) {
 	shown, over := allocs, 0
-	if !f.verbose {
+	if !f.Verbose {
 		shown = slices.DeleteFunc(slices.Clone(allocs), func(a *api.Allocation) bool {
 			return a.Phase.Terminal() && (a.Phase != api.PhaseFailed || a.Desired != api.DesiredRun ||
 				a.ReplacedBy != "")
 		})
 		over = len(allocs) - len(shown)
 	}
-	s.section("Instances")
+	s.Section("Instances")
 	if len(shown) == 0 {
-		s.print("None\n")
+		s.Print("None\n")
 	} else {
-		t := newTable("Instance", "ID", "Version", "Desired", "Status", "Health", "CPU", "Memory", "Restarts", "Age",
+		t := cli.NewTable("Instance", "ID", "Version", "Desired", "Status", "Health", "CPU", "Memory", "Restarts",
+			"Age",
 			"Address")
-		t.colorColumn(4, s.style.state)
-		t.colorColumn(5, s.style.state)
-		prioritizeInstanceColumns(t)
+		t.ColorColumn(4, s.Style.State)
+		t.ColorColumn(5, s.Style.State)
+		show.PrioritizeInstanceColumns(t)
 		for _, a := range shown {
-			t.add(a.Name, f.id(a.ID), strconv.FormatUint(a.JobVersion, 10), a.Desired.String(), statusOf(a),
-				healthOf(a), used.cpu(a), used.memory(a), strconv.Itoa(a.Restarts), f.ago(a.CreatedAt), addresses(a))
+			t.Add(a.Name, f.ID(a.ID), strconv.FormatUint(a.JobVersion, 10), a.Desired.String(), show.StatusOf(a),
+				show.HealthOf(a), used.CPU(a), used.Memory(a), strconv.Itoa(a.Restarts), f.Ago(a.CreatedAt),
+				show.Addresses(a))
 		}
-		s.printTable(f, t)
+		s.PrintTable(f, t)
 	}
-	if sum := used.sum(allocs).text(); sum != "" {
-		s.print(sum + "\n")
+	if sum := used.Sum(allocs).Text(); sum != "" {
+		s.Print(sum + "\n")
 	}
-	for _, note := range used.notes() {
-		s.print(note + "\n")
+	for _, note := range used.Notes() {
+		s.Print(note + "\n")
 	}
 	if over > 0 {
-		s.print(s.style.paint(faint, countOf(over, "ended instance")+" not shown. Use -verbose to list all") + "\n")
+		s.Print(s.Style.Paint(cli.Faint, cli.CountOf(over, "ended instance")+" not shown. Use -verbose to list all") +
+			"\n")
 	}
 }
 
-func printDrivers(s *session, n *api.NodeView) {
-	s.section("Drivers")
-	t := newTable("Driver", "Detected", "Healthy", "Reason")
-	for _, name := range sortedKeys(n.Drivers) {
+func printDrivers(s *cli.Session, n *api.NodeView) {
+	s.Section("Drivers")
+	t := cli.NewTable("Driver", "Detected", "Healthy", "Reason")
+	for _, name := range cli.SortedKeys(n.Drivers) {
 		d := n.Drivers[name]
-		t.add(name, yesNo(d.Detected), yesNo(d.Healthy), d.Reason)
+		t.Add(name, cli.YesNo(d.Detected), cli.YesNo(d.Healthy), d.Reason)
 	}
-	s.print(t.render(s.style, 0)) // don't truncate error messages
+	s.Print(t.Render(s.Style, 0)) // don't truncate error messages
 }
 
 // defaultAttributes returns the attributes that are always shown.
@@ -242,40 +248,41 @@ func defaultAttributes() []string {
 }
 
 // printAttributes prints the node's most important attributes, or all of them if -verbose is set.
-func printAttributes(s *session, f format, n *api.NodeView) {
+func printAttributes(s *cli.Session, f cli.Format, n *api.NodeView) {
 	shown := map[string]string{}
 	for name, value := range n.Attributes {
-		if f.verbose || slices.Contains(defaultAttributes(), name) {
+		if f.Verbose || slices.Contains(defaultAttributes(), name) {
 			shown[name] = value
 		}
 	}
 	printPairs(s, "Attributes", shown)
 	if more := len(n.Attributes) - len(shown); more > 0 {
-		s.print(s.style.paint(faint, countOf(more, "more attribute")+" not shown. Use -verbose to list all") + "\n")
+		s.Print(s.Style.Paint(cli.Faint, cli.CountOf(more, "more attribute")+" not shown. Use -verbose to list all") +
+			"\n")
 	}
 }
 
 // printDevices lists the node's devices and how much of each is reserved.
-func printDevices(s *session, f format, n *api.NodeView) {
+func printDevices(s *cli.Session, f cli.Format, n *api.NodeView) {
 	held := map[string]int{}
 	for _, u := range n.DeviceUse {
 		held[u.ID] = u.Held
 	}
-	t := newTable("Type", "Model", "ID", "Reserved", "Attributes")
-	t.noTruncate, t.optional = []string{"ID"}, []string{"Attributes"}
+	t := cli.NewTable("Type", "Model", "ID", "Reserved", "Attributes")
+	t.NoTruncate, t.Optional = []string{"ID"}, []string{"Attributes"}
 	for _, g := range n.Devices {
 		for _, id := range g.IDs {
-			t.add(g.Type, g.Model, id, deviceShare(held[id]), pairs(g.Attributes))
+			t.Add(g.Type, g.Model, id, deviceShare(held[id]), pairs(g.Attributes))
 		}
 	}
 	for _, u := range n.DeviceUse {
 		if u.Gone {
-			t.add(u.Type, u.Model, u.ID, deviceShare(u.Held), "no longer on the node")
+			t.Add(u.Type, u.Model, u.ID, deviceShare(u.Held), "no longer on the node")
 		}
 	}
-	if len(t.rows) > 0 {
-		s.section("Devices")
-		s.printTable(f, t)
+	if len(t.Rows) > 0 {
+		s.Section("Devices")
+		s.PrintTable(f, t)
 	}
 }
 
@@ -285,20 +292,20 @@ func deviceShare(held int) string { return api.FormatShare(held) + " of 1" }
 // pairs formats m as key=value pairs, such as "memory_gib=40, vendor=nvidia".
 func pairs(m map[string]string) string {
 	var all []string
-	for _, k := range sortedKeys(m) {
+	for _, k := range cli.SortedKeys(m) {
 		all = append(all, k+"="+m[k])
 	}
 	return strings.Join(all, ", ")
 }
 
-func printPairs(s *session, title string, pairs map[string]string) {
+func printPairs(s *cli.Session, title string, pairs map[string]string) {
 	if len(pairs) == 0 {
 		return
 	}
-	s.section(title)
-	var b block
-	for _, k := range sortedKeys(pairs) {
-		b.add(printable(k), "%s", pairs[k])
+	s.Section(title)
+	var b cli.Block
+	for _, k := range cli.SortedKeys(pairs) {
+		b.Add(cli.Printable(k), "%s", pairs[k])
 	}
-	s.print(b.render(style{}))
+	s.Print(b.Render(cli.Style{}))
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/command/cli"
 )
 
 // localNode stands for an agent whose own node has the given ID.
@@ -108,7 +109,7 @@ func TestEligibilityText(t *testing.T) {
 		if c.since > 0 {
 			n.EligibilityAt = now.Add(-c.since)
 		}
-		if got := eligibilityText(format{now: now}, n); got != c.want {
+		if got := eligibilityText(cli.Format{Now: now}, n); got != c.want {
 			t.Errorf("%q, want %q", got, c.want)
 		}
 	}

@@ -11,15 +11,16 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/command/cli"
 )
 
-func newBackupRestore(m *Meta) *command {
+func newBackupRestore(m *cli.Meta) *cli.Command {
 	var r restoreFlags
-	return &command{
-		meta: m, name: "operator backup restore", args: "<latest|name|file>", min: 1, max: 1, predict: predictFiles,
-		readsInput: true,
-		synopsis:   "Restore the cluster's state from a backup",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "operator backup restore", Args: "<latest|name|file>", Min: 1, Max: 1, Predict: cli.PredictFiles,
+		ReadsInput: true,
+		Synopsis:   "Restore the cluster's state from a backup",
+		Description: `
 Restores a backup on new servers. The cluster starts on hold: this command waits for the nodes, shows how they differ
 from the backup, and asks whether to go on, like 'cube operator resume'. Until then, you can restore another backup.
 A backup that is damaged or uses a newer format changes nothing.
@@ -34,12 +35,12 @@ their own.
 
 To take a running cluster back, stop all of its servers, move the directory "server" out of their data directories, and
 start them as new ones.`,
-		example: `
+		Example: `
 $ cube operator backup restore -settings s.hcl -recovery-key key latest
 $ cube operator backup restore cube-20270104-130000-5e7e850c-0
 $ cube operator backup restore -recovery-key key.txt -hold cube.snap`,
-		flags: r.declare,
-		run: func(ctx context.Context, s *session, args []string) error {
+		Flags: r.declare,
+		Run: func(ctx context.Context, s *cli.Session, args []string) error {
 			cluster, err := r.prepare(s)
 			if err != nil {
 				return err
@@ -64,7 +65,7 @@ $ cube operator backup restore -recovery-key key.txt -hold cube.snap`,
 				in := api.BackupSearch{GivenStores: r.options.GivenStores, RecoveryKey: r.options.RecoveryKey}
 				name, err = findLatestBackup(ctx, s, cluster, in)
 				if err != nil {
-					return failed(err, "finding the latest backup")
+					return cli.Failed(err, "finding the latest backup")
 				}
 			}
 			return r.restoreAndResume(ctx, s, cluster, storedBackup(ctx, s, cluster, name))
@@ -79,7 +80,7 @@ func isStoredBackup(name string) bool {
 }
 
 // findLatestBackup returns the name of the latest backup. It also prints the backup's details for the user to confirm.
-func findLatestBackup(ctx context.Context, s *session, c api.Cluster, in api.BackupSearch) (string, error) {
+func findLatestBackup(ctx context.Context, s *cli.Session, c api.Cluster, in api.BackupSearch) (string, error) {
 	list, err := listBackups(ctx, c, in)
 	if err != nil {
 		return "", err
@@ -88,38 +89,38 @@ func findLatestBackup(ctx context.Context, s *session, c api.Cluster, in api.Bac
 	if err != nil {
 		return "", err
 	}
-	s.print(printable(fmt.Sprintf("The latest backup is %s (%s, verified %s)", b.Name, backupContents(b),
-		format{now: s.Now()}.ago(b.Verified))) + "\n")
+	s.Print(cli.Printable(fmt.Sprintf("The latest backup is %s (%s, verified %s)", b.Name, backupContents(b),
+		cli.Format{Now: s.Now()}.Ago(b.Verified))) + "\n")
 	if in.RecoveryKey == "" { // A new server may have written backups of its own, beside those that the user wants.
 		printLockedBackups(s, list)
 	}
 	return b.Name, nil
 }
 
-func storedBackup(ctx context.Context, s *session, c api.Cluster, name string) restoreSource {
+func storedBackup(ctx context.Context, s *cli.Session, c api.Cluster, name string) restoreSource {
 	return restoreSource{name: name,
 		restore: func(confirm func() error, o api.RestoreOptions) error {
 			err := confirm()
 			if err == nil {
-				defer s.showWork(ctx, "downloading the backup and its images")()
-				err = writeOnce(ctx, s, func(w api.WriteMeta) error { return c.RestoreBackup(ctx, name, o, w) })
+				defer s.ShowWork(ctx, "downloading the backup and its images")()
+				err = cli.WriteOnce(ctx, s, func(w api.WriteMeta) error { return c.RestoreBackup(ctx, name, o, w) })
 			}
 			if err != nil {
-				return failed(err, "restoring %q", name)
+				return cli.Failed(err, "restoring %q", name)
 			}
 			return nil
 		}}
 }
 
 // backupFile returns a source that uploads the file at path, or standard input if path is "-".
-func backupFile(ctx context.Context, s *session, c api.Cluster, path string) restoreSource {
+func backupFile(ctx context.Context, s *cli.Session, c api.Cluster, path string) restoreSource {
 	return restoreSource{name: path, once: path == "-",
 		restore: func(confirm func() error, o api.RestoreOptions) (err error) {
 			body := io.NopCloser(s.Stdin)
 			if path != "-" {
-				body, err = openFile(path)
+				body, err = cli.OpenFile(path)
 				if err != nil {
-					return failed(err, "reading backup file %q", path)
+					return cli.Failed(err, "reading backup file %q", path)
 				}
 			}
 			defer body.Close()
@@ -128,20 +129,20 @@ func backupFile(ctx context.Context, s *session, c api.Cluster, path string) res
 				err = uploadSnapshot(ctx, s, c, body, o)
 			}
 			if err != nil {
-				return failed(err, "restoring %q", path)
+				return cli.Failed(err, "restoring %q", path)
 			}
 			return nil
 		}}
 }
 
 // uploadSnapshot restores a snapshot. Unless it comes from a pipe, it is sent again if the leader changes meanwhile.
-func uploadSnapshot(ctx context.Context, s *session, c api.Cluster, body io.Reader, o api.RestoreOptions) error {
+func uploadSnapshot(ctx context.Context, s *cli.Session, c api.Cluster, body io.Reader, o api.RestoreOptions) error {
 	if file, ok := body.(*os.File); ok {
 		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
-			return writeOnce(ctx, s, func(w api.WriteMeta) error {
+			return cli.WriteOnce(ctx, s, func(w api.WriteMeta) error {
 				return c.RestoreSnapshot(ctx, io.NewSectionReader(file, 0, info.Size()), o, w)
 			})
 		}
 	}
-	return c.RestoreSnapshot(ctx, body, o, s.writeMeta())
+	return c.RestoreSnapshot(ctx, body, o, s.WriteMeta())
 }

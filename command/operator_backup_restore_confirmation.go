@@ -7,12 +7,13 @@ import (
 	"fmt"
 
 	"cube/api"
+	"cube/command/cli"
 )
 
 // restoreFlags holds the flags of 'cube operator backup restore'.
 type restoreFlags struct {
 	yes, hold bool
-	key       recoveryKeyFlag
+	key       cli.RecoveryKeyFlag
 	stores    storesFlag
 	options   api.RestoreOptions
 }
@@ -29,15 +30,15 @@ type restoreSource struct {
 func (r *restoreFlags) declare(f *flag.FlagSet) {
 	f.BoolVar(&r.yes, "yes", false, "Do not ask for confirmation.")
 	f.BoolVar(&r.hold, "hold", false, "Leave the cluster on hold, for 'cube operator resume'.")
-	r.key.declare(f)
+	r.key.Declare(f)
 	r.stores.declare(f)
 	f.BoolVar(&r.options.WithoutKey, "without-recovery-key", false,
 		"Restore a file from another cluster without its secrets and certificates.")
 }
 
 // prepare reads the recovery key and returns the cluster to restore.
-func (r *restoreFlags) prepare(s *session) (api.Cluster, error) {
-	cluster, err := s.cluster()
+func (r *restoreFlags) prepare(s *cli.Session) (api.Cluster, error) {
+	cluster, err := s.Cluster()
 	if err != nil {
 		return nil, err
 	}
@@ -51,52 +52,52 @@ func (r *restoreFlags) prepare(s *session) (api.Cluster, error) {
 }
 
 // restoreAndResume asks its one question after the restore, when the nodes have reported.
-func (r *restoreFlags) restoreAndResume(ctx context.Context, s *session, c api.Cluster, from restoreSource) error {
+func (r *restoreFlags) restoreAndResume(ctx context.Context, s *cli.Session, c api.Cluster, from restoreSource) error {
 	if err := r.restore(s, from, func() error { return r.confirmRestore(ctx, s, c) }); err != nil {
 		return err
 	}
 	if r.hold {
-		s.print(stillHeld + "\n")
+		s.Print(stillHeld + "\n")
 		return nil
 	}
 	resume := resumption{yes: r.yes}
 	if err := resume.run(ctx, s, c); err != nil {
-		s.print(stillHeld + "\n")
-		return failed(err, "resuming the cluster")
+		s.Print(stillHeld + "\n")
+		return cli.Failed(err, "resuming the cluster")
 	}
 	return nil
 }
 
 // confirmRestore only asks if there is a state to lose. It also refuses a script that could not answer later.
-func (r *restoreFlags) confirmRestore(ctx context.Context, s *session, c api.Cluster) error {
+func (r *restoreFlags) confirmRestore(ctx context.Context, s *cli.Session, c api.Cluster) error {
 	if r.yes {
 		return nil
 	}
-	if s.isTerminal() || r.hold {
+	if s.IsTerminal() || r.hold {
 		if h, err := fetchHold(ctx, s, c); err != nil || !h.Held {
 			return err
 		}
 	}
-	return s.confirm(false, "Replace the state that is on hold with this backup?")
+	return s.Confirm(false, "Replace the state that is on hold with this backup?")
 }
 
 // restore restores the source. It prompts if the recovery key is required but missing.
-func (r *restoreFlags) restore(s *session, from restoreSource, confirm func() error) error {
+func (r *restoreFlags) restore(s *cli.Session, from restoreSource, confirm func() error) error {
 	err := from.restore(confirm, r.options)
 	withoutKey := r.options.WithoutKey
 	var noKey *api.Error
 	if errors.As(err, &noKey) && noKey.Code == api.CodeConflict {
-		if r.yes || from.once || !s.isTerminal() {
-			return failed(fmt.Errorf("%w. Use -recovery-key, or use -without-recovery-key to restore everything else",
+		if r.yes || from.once || !s.IsTerminal() {
+			return cli.Failed(fmt.Errorf("%w. Use -recovery-key, or use -without-recovery-key to restore everything else",
 				noKey), "restoring %q", from.name)
 		}
-		fmt.Fprintf(s.Stdout, "Warning: %s. If you have the key, use -recovery-key.\n", printable(noKey.Message))
-		err = from.restore(func() error { return s.confirm(r.yes, "Restore the backup without the key?") },
+		fmt.Fprintf(s.Stdout, "Warning: %s. If you have the key, use -recovery-key.\n", cli.Printable(noKey.Message))
+		err = from.restore(func() error { return s.Confirm(r.yes, "Restore the backup without the key?") },
 			api.RestoreOptions{WithoutKey: true})
 		withoutKey = true
 	}
 	if err == nil {
-		fmt.Fprintf(s.Stdout, "Restored backup %s\n", printable(from.name))
+		fmt.Fprintf(s.Stdout, "Restored backup %s\n", cli.Printable(from.name))
 	}
 	if err == nil && withoutKey {
 		fmt.Fprintln(s.Stdout, "To restore future backups, you need this cluster's key. Save the output of 'cube operator recovery-key'.")

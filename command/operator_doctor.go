@@ -7,25 +7,26 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/command/cli"
 )
 
 // Exit codes of 'cube operator doctor'. As with 'cube task plan', exit code 1 reports a result, so errors use a
 // different code.
 const (
 	exitWarnings    = 1
-	exitDoctorError = exitPlanError
+	exitDoctorError = cli.ExitPlanError
 )
 
 // shownSubjects is the number of subjects that are listed for each finding without -verbose.
 const shownSubjects = 5
 
-func newOperatorDoctor(m *Meta) *command {
-	var read readFlags
+func newOperatorDoctor(m *cli.Meta) *cli.Command {
+	var read cli.ReadFlags
 	var request api.DoctorRequest
-	var code exitCode
-	diagnose := readAndShow(&read, "checking the cluster", func(ctx context.Context, s *session, c api.Cluster,
+	var code cli.ExitCode
+	diagnose := cli.ReadAndShow(&read, "checking the cluster", func(ctx context.Context, s *cli.Session, c api.Cluster,
 		_ []string) (*api.DoctorReport, error) {
-		if s.isTerminal() {
+		if s.IsTerminal() {
 			fmt.Fprintln(s.Stderr, "Checking all servers and nodes. This can take up to a minute")
 		}
 		report, err := c.Diagnose(ctx, request)
@@ -34,29 +35,29 @@ func newOperatorDoctor(m *Meta) *command {
 		}
 		return report, err
 	}, printDoctorReport)
-	return &command{
-		meta: m, name: "operator doctor", errorCode: exitDoctorError,
-		synopsis: "Find problems before they cause an outage",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "operator doctor", ErrorCode: exitDoctorError,
+		Synopsis: "Find problems before they cause an outage",
+		Description: `
 Checks the disks, clocks, limits, network and Docker settings of all servers and nodes, as well as the cluster's
 redundancy, backups, images, certificates and tokens. Each finding includes a suggested fix. The command makes no
 changes. The leader runs the same checks regularly, and 'cube status' lists their errors.
 
 The exit code is 0 if there are no findings, 1 if there are only warnings, 2 if something is broken or about to break,
 and 255 if the checks could not run.`,
-		example: `
+		Example: `
 $ cube operator doctor
 $ cube operator doctor -ignore voters,image -json`,
-		flags: func(f *flag.FlagSet) {
-			read.declareData(f)
-			f.BoolVar(&read.verbose, "verbose", false, "List all affected objects for each finding.")
+		Flags: func(f *flag.FlagSet) {
+			read.DeclareData(f)
+			f.BoolVar(&read.Verbose, "verbose", false, "List all affected objects for each finding.")
 			f.Func("ignore", "Skip these `checks`, separated by commas. Check names are shown in brackets.",
 				func(names string) error {
 					request.Ignore = append(request.Ignore, strings.Split(names, ",")...)
 					return nil
 				})
 		},
-		run: func(ctx context.Context, s *session, args []string) error {
+		Run: func(ctx context.Context, s *cli.Session, args []string) error {
 			if err := diagnose(ctx, s, args); err != nil {
 				return err
 			}
@@ -65,14 +66,14 @@ $ cube operator doctor -ignore voters,image -json`,
 	}
 }
 
-func doctorExitCode(r *api.DoctorReport) exitCode {
+func doctorExitCode(r *api.DoctorReport) cli.ExitCode {
 	switch {
 	case countErrors(r) > 0:
-		return exitNo
+		return cli.ExitNo
 	case len(r.Findings) > 0:
 		return exitWarnings
 	}
-	return exitOK
+	return cli.ExitOK
 }
 
 func countErrors(r *api.DoctorReport) (n int) {
@@ -84,35 +85,35 @@ func countErrors(r *api.DoctorReport) (n int) {
 	return n
 }
 
-func printDoctorReport(s *session, f format, r *api.DoctorReport) {
+func printDoctorReport(s *cli.Session, f cli.Format, r *api.DoctorReport) {
 	for i := range r.Findings {
 		printFinding(s, f, &r.Findings[i])
 	}
 	if r.ImagesOmitted > 0 {
-		s.print(fmt.Sprintf("Skipped %s (the limit is %d per node)\n", countOf(r.ImagesOmitted, "image"),
+		s.Print(fmt.Sprintf("Skipped %s (the limit is %d per node)\n", cli.CountOf(r.ImagesOmitted, "image"),
 			api.MaxImageChecks))
 	}
-	result := s.style.paint(green, "no problems found")
+	result := s.Style.Paint(cli.Green, "no problems found")
 	if errors := countErrors(r); len(r.Findings) > 0 {
-		result = countOf(errors, "error") + ", " + countOf(len(r.Findings)-errors, "warning")
+		result = cli.CountOf(errors, "error") + ", " + cli.CountOf(len(r.Findings)-errors, "warning")
 	}
-	s.print(fmt.Sprintf("Ran %s on %s and %s: %s\n", countOf(r.Checks, "check"), countOf(r.Servers, "server"),
-		countOf(r.Nodes, "node"), result))
+	s.Print(fmt.Sprintf("Ran %s on %s and %s: %s\n", cli.CountOf(r.Checks, "check"), cli.CountOf(r.Servers, "server"),
+		cli.CountOf(r.Nodes, "node"), result))
 }
 
-func printFinding(s *session, f format, finding *api.Problem) {
+func printFinding(s *cli.Session, f cli.Format, finding *api.Problem) {
 	line := func(indent, text string) {
 		if text != "" {
-			s.print(indent + printable(text) + "\n")
+			s.Print(indent + cli.Printable(text) + "\n")
 		}
 	}
-	label := s.style.paint(yellow, "Warning:")
+	label := s.Style.Paint(cli.Yellow, "Warning:")
 	if finding.Severity == api.SeverityError {
-		label = s.style.paint(red, "Error:")
+		label = s.Style.Paint(cli.Red, "Error:")
 	}
 	line(label+" ", finding.Summary+" ["+finding.Kind+"]")
 	shown := finding.Subjects
-	if !f.verbose {
+	if !f.Verbose {
 		shown = shown[:min(len(shown), shownSubjects)]
 	}
 	for _, subject := range shown {
@@ -128,5 +129,5 @@ func printFinding(s *session, f format, finding *api.Problem) {
 	}
 	line("  ", finding.Reason)
 	line("  Fix: ", finding.Hint)
-	s.print("\n")
+	s.Print("\n")
 }

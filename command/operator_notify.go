@@ -6,31 +6,33 @@ import (
 	"fmt"
 
 	"cube/api"
+	"cube/command/cli"
 )
 
-func newNotifyTest(m *Meta) *command {
-	var read readFlags
-	return &command{
-		meta: m, name: "operator notify test", args: "[name]", max: 1, synopsis: "Send a test message to webhooks",
-		description: `
+func newNotifyTest(m *cli.Meta) *cli.Command {
+	var read cli.ReadFlags
+	return &cli.Command{
+		Meta: m, Name: "operator notify test", Args: "[name]", Max: 1, Synopsis: "Send a test message to webhooks",
+		Description: `
 Makes the leader send a test message to the webhook of the named notify block, or to all webhooks. Test messages don't
 count toward the hourly limit. Exits with code 1 if any webhook fails.`,
-		example: "$ cube operator notify test ops",
-		flags:   read.declareData,
-		run: func(ctx context.Context, s *session, args []string) error {
+		Example: "$ cube operator notify test ops",
+		Flags:   read.DeclareData,
+		Run: func(ctx context.Context, s *cli.Session, args []string) error {
 			var results []api.NotifyTestResult
-			send := func(ctx context.Context, s *session, c api.Cluster, _ []string) (_ []api.NotifyTestResult,
+			send := func(ctx context.Context, s *cli.Session, c api.Cluster, _ []string) (_ []api.NotifyTestResult,
 				err error) {
 				results, err = sendTestNotification(ctx, s, c, args)
 				return results, err
 			}
-			err := readAndShow(&read, "sending a test message", send, printNotifyTest)(ctx, s, args)
+			err := cli.ReadAndShow(&read, "sending a test message", send, printNotifyTest)(ctx, s, args)
 			if err != nil {
 				return err
 			}
 			for _, r := range results {
 				if r.Error != "" {
-					err = exitCode(s.report(failed(errors.New(r.Error), "sending a test message to %q", r.Name)))
+					err = cli.ExitCode(s.Report(cli.Failed(errors.New(r.Error), "sending a test message to %q",
+						r.Name)))
 				}
 			}
 			return err
@@ -38,21 +40,21 @@ count toward the hourly limit. Exits with code 1 if any webhook fails.`,
 	}
 }
 
-func sendTestNotification(ctx context.Context, s *session, c api.Cluster,
+func sendTestNotification(ctx context.Context, s *cli.Session, c api.Cluster,
 	args []string) ([]api.NotifyTestResult, error) {
 	var r api.NotifyTestRequest
 	if len(args) > 0 {
 		r.Name = args[0]
 	}
-	return write(ctx, s, func(ctx context.Context, w api.WriteMeta) ([]api.NotifyTestResult, error) {
+	return cli.Write(ctx, s, func(ctx context.Context, w api.WriteMeta) ([]api.NotifyTestResult, error) {
 		return c.SendTestNotification(ctx, r, w)
 	})
 }
 
-func printNotifyTest(s *session, _ format, results []api.NotifyTestResult) {
+func printNotifyTest(s *cli.Session, _ cli.Format, results []api.NotifyTestResult) {
 	for _, r := range results {
 		if r.Error == "" {
-			s.print(fmt.Sprintf("Sent a test message to %q\n", r.Name))
+			s.Print(fmt.Sprintf("Sent a test message to %q\n", r.Name))
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"cube/api"
 	"cube/client/launch"
+	"cube/command/cli"
 	"cube/internal/test/cubetest"
 	"cube/internal/test/memnet"
 	"cube/internal/test/tier"
@@ -96,7 +97,7 @@ func TestPreviewsStayApartFromProduction(t *testing.T) {
 
 		u.types(0, "namespace", "set", "review", "-instances", "4")
 		u.shows("4 of 4")
-		ci.types(exitNotPlaced, "task", "scale", "review--2:shop/web", "2")
+		ci.types(cli.ExitNotPlaced, "task", "scale", "review--2:shop/web", "2")
 		ci.types(0, "volume", "list")
 		ci.shows("data_shop_review--1", "data_shop_review--2")
 		ci.types(0, "namespace", "delete", "review--1")
@@ -168,7 +169,7 @@ func TestPreviewReadsNoUntrackedSettings(t *testing.T) {
 		project.run(1, "-namespace", "review--1")
 		u.complains("that Git tracks; to read it, add -allow-read")
 		project.run(0, "-namespace", "review--1", "-allow-read", filepath.Join(project.dir, "key"))
-		if got := sortedKeys(u.job("review--1:web").Job.Tasks[0].Env); !slices.Equal(got, []string{"KEY", "OWN"}) {
+		if got := cli.SortedKeys(u.job("review--1:web").Job.Tasks[0].Env); !slices.Equal(got, []string{"KEY", "OWN"}) {
 			u.t.Errorf("got the variables %q", got)
 		}
 	})

@@ -7,6 +7,8 @@ import (
 
 	"github.com/charmbracelet/x/ansi"
 	"github.com/creack/pty"
+
+	"cube/command/cli"
 )
 
 // On a real terminal, commands detect its size, use colors and fit their tables to the width.
@@ -21,7 +23,7 @@ func TestRealTerminal(t *testing.T) {
 	}
 	c := newSample()
 	populated(c)
-	m := newMeta(tty, tty, tty)
+	m := cli.NewMeta(tty, tty, tty)
 	m.Getenv = func(string) string { return "" }
 	m.Connect = newTerminal(t, c).meta.Connect
 	if columns, rows, ok := m.Size(); columns != 97 || rows != 30 || !ok {
@@ -37,7 +39,7 @@ func TestRealTerminal(t *testing.T) {
 	}
 	tty.Close()
 	screen := <-seen
-	if !strings.Contains(screen, green+"ready"+endColor) {
+	if !strings.Contains(screen, cli.Green+"ready"+endColor) {
 		t.Errorf("no colors: %q", screen)
 	}
 	header, _, _ := strings.Cut(screen, "\r\n")

@@ -7,6 +7,9 @@ import (
 	"fmt"
 
 	"cube/api"
+	"cube/command/cli"
+	"cube/command/show"
+	"cube/command/wait"
 )
 
 // rebalanceFlags holds the flags for 'cube rebalance'. The command starts a rebalance unless -plan, -status or -cancel
@@ -65,13 +68,13 @@ func (o *rebalanceFlags) check(json bool) error {
 	return o.budget.Check()
 }
 
-func newRebalance(m *Meta) *command {
+func newRebalance(m *cli.Meta) *cli.Command {
 	var o rebalanceFlags
-	var read readFlags
-	return &command{
-		meta: m, name: "rebalance", readsInput: true, errorCode: exitPlanError,
-		synopsis: "Rebalance instances across nodes",
-		description: `
+	var read cli.ReadFlags
+	return &cli.Command{
+		Meta: m, Name: "rebalance", ReadsInput: true, ErrorCode: cli.ExitPlanError,
+		Synopsis: "Rebalance instances across nodes",
+		Description: `
 Moves instances to nodes where the scheduler would place them now, for example after a node has joined. A new instance
 starts first, and the old one stops when the new one is healthy, so the number of healthy instances does not drop.
 The choice of node depends on the scheduling algorithm: binpack fills up nodes, while the others distribute load
@@ -86,23 +89,23 @@ instances move to that node.
 
 Exit codes with -plan: 0 if no instances would move, 1 if some would, 255 on error. Otherwise: 0 if all moves
 succeeded, 2 if some did not.`,
-		example: `
+		Example: `
 $ cube rebalance -plan
 $ cube rebalance -max-moves 2 -per 10m
 $ cube rebalance -cancel`,
-		flags: func(f *flag.FlagSet) {
+		Flags: func(f *flag.FlagSet) {
 			o.declare(f)
-			read.declareData(f)
-			f.BoolVar(&read.verbose, "verbose", false, "With -plan, list every move.")
+			read.DeclareData(f)
+			f.BoolVar(&read.Verbose, "verbose", false, "With -plan, list every move.")
 		},
-		run: func(ctx context.Context, s *session, _ []string) error {
-			if err := read.check(); err != nil {
+		Run: func(ctx context.Context, s *cli.Session, _ []string) error {
+			if err := read.Check(); err != nil {
 				return err
 			}
-			if err := o.check(read.json); err != nil {
+			if err := o.check(read.JSON); err != nil {
 				return err
 			}
-			cluster, err := s.cluster()
+			cluster, err := s.Cluster()
 			if err != nil {
 				return err
 			}
@@ -114,20 +117,20 @@ $ cube rebalance -cancel`,
 			case o.cancel:
 				return cancelRebalance(ctx, s, cluster)
 			}
-			started, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.RebalanceStatus, error) {
+			started, err := cli.Write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.RebalanceStatus, error) {
 				return cluster.BeginRebalance(ctx, api.RebalanceRequest{Budget: o.budget}, w)
 			})
 			switch {
 			case err != nil:
-				return failed(err, "rebalancing")
+				return cli.Failed(err, "rebalancing")
 			case len(started.Moves) == 0:
-				s.print("Nothing to move\n")
+				s.Print("Nothing to move\n")
 				return nil
 			case o.detach:
-				s.print(printable(rebalanceText(started, s.Now())) + "\n")
+				s.Print(cli.Printable(show.RebalanceText(started, s.Now())) + "\n")
 				return nil
 			}
-			return followRebalance(ctx, s, cluster, started)
+			return wait.ForRebalance(ctx, s, cluster, started)
 		},
 	}
 }

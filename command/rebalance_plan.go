@@ -6,63 +6,65 @@ import (
 	"strconv"
 
 	"cube/api"
+	"cube/command/cli"
 )
 
 // maxShownMoves is the maximum number of moves listed in a plan unless -verbose is set.
 const maxShownMoves = 20
 
-func planRebalance(ctx context.Context, s *session, cluster api.Cluster, read *readFlags,
+func planRebalance(ctx context.Context, s *cli.Session, cluster api.Cluster, read *cli.ReadFlags,
 	budget api.RebalanceBudget) error {
 	plan, err := cluster.PlanRebalance(ctx, api.RebalanceRequest{Budget: budget})
 	if err != nil {
-		return failed(err, "planning a rebalance")
+		return cli.Failed(err, "planning a rebalance")
 	}
-	done, err := read.emit(s, plan)
+	done, err := read.Emit(s, plan)
 	if err != nil {
 		return err
 	}
 	if !done {
-		printRebalancePlan(s, read.verbose, plan)
+		printRebalancePlan(s, read.Verbose, plan)
 	}
 	if len(plan.Moves) > 0 {
-		return exitCode(exitChanges)
+		return cli.ExitCode(cli.ExitChanges)
 	}
-	return exitCode(exitUnchanged)
+	return cli.ExitCode(cli.ExitUnchanged)
 }
 
-func printRebalancePlan(s *session, all bool, p *api.RebalancePlan) {
-	s.print(s.style.heading(p.Summary) + "\n")
+func printRebalancePlan(s *cli.Session, all bool, p *api.RebalancePlan) {
+	s.Print(s.Style.Heading(p.Summary) + "\n")
 	if len(p.Moves) > 0 {
-		s.section("Moves")
-		t := newTable("Instance", "From", "To", "Gain", "Reason")
-		t.blank = "-"
+		s.Section("Moves")
+		t := cli.NewTable("Instance", "From", "To", "Gain", "Reason")
+		t.Blank = "-"
 		shown := len(p.Moves)
 		if !all {
 			shown = min(shown, maxShownMoves)
 		}
 		for _, m := range p.Moves[:shown] {
-			t.add(m.Name, m.From, m.To, fmt.Sprintf("%.1f", m.Gain), m.Why)
+			t.Add(m.Name, m.From, m.To, fmt.Sprintf("%.1f", m.Gain), m.Why)
 		}
-		s.printTable(format{}, t)
+		s.PrintTable(cli.Format{}, t)
 		if left := len(p.Moves) - shown; left > 0 {
-			s.print(fmt.Sprintf("and %s. Use -verbose to list all\n", countOf(left, "more move")))
+			s.Print(fmt.Sprintf("and %s. Use -verbose to list all\n", cli.CountOf(left, "more move")))
 		}
-		s.section("Nodes")
-		t = newTable("Node", "CPU", "Memory", "Disk", "Leaving", "Arriving")
-		t.blank = "-"
+		s.Section("Nodes")
+		t = cli.NewTable("Node", "CPU", "Memory", "Disk", "Leaving", "Arriving")
+		t.Blank = "-"
 		for i := range p.Nodes[:min(len(p.Nodes), maxShownJobs)] {
 			n := &p.Nodes[i]
 			cells := usageCells(&n.Before, &n.After, "")
-			t.add(n.Name, cells[0], cells[1], cells[2], strconv.Itoa(n.Leave), strconv.Itoa(n.Arrive))
+			t.Add(n.Name, cells[0], cells[1], cells[2], strconv.Itoa(n.Leave), strconv.Itoa(n.Arrive))
 		}
-		s.printTable(format{}, t)
-		s.print("\n" + loadText(&p.Before, &p.After) + "\n")
+		s.PrintTable(cli.Format{}, t)
+		s.Print("\n" + loadText(&p.Before, &p.After) + "\n")
 	}
 	for i := range p.Left {
 		if i == 0 {
-			s.section("Not moved")
+			s.Section("Not moved")
 		}
-		s.print(printable(fmt.Sprintf("%s: %s", countOf(p.Left[i].Instances, "instance"), p.Left[i].Why)) + "\n")
+		s.Print(cli.Printable(fmt.Sprintf("%s: %s", cli.CountOf(p.Left[i].Instances, "instance"), p.Left[i].Why)) +
+			"\n")
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/command/cli"
 	"cube/internal/test/tier"
 )
 
@@ -76,7 +77,7 @@ func eachRunStartsWhatHasEnded(u user) {
 	if u.hasRun("web", 2).CreateIndex < u.hasRun("migrate", 2).ModifyIndex {
 		u.t.Error("web did not wait for the second run")
 	}
-	u.types(exitChanges, "task", "plan", filepath.Join(dir.dir, "web.hcl"))
+	u.types(cli.ExitChanges, "task", "plan", filepath.Join(dir.dir, "web.hcl"))
 	u.shows("starts what has ended", "migrate: 1 new")
 	dir.run(0)
 	u.hasRun("migrate", 3)
@@ -168,7 +169,7 @@ func planLooksPastTheMigration(u user) {
 	if err := os.WriteFile(file, []byte(next), 0o600); err != nil {
 		u.t.Fatal(err)
 	}
-	u.types(exitChanges, "task", "plan", file)
+	u.types(cli.ExitChanges, "task", "plan", file)
 	u.shows("cpu_max", "1.5", `"unlimited"`, `"on-failure"`, "Instances are replaced")
 }
 

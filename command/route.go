@@ -11,16 +11,18 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/command/cli"
+	"cube/command/show"
 )
 
-func newRoute(m *Meta) *command {
-	var read readFlags
+func newRoute(m *cli.Meta) *cli.Command {
+	var read cli.ReadFlags
 	var detailed bool
-	unchecked := uncheckedTasks{}
-	return &command{
-		meta: m, name: "route", args: "[host]", max: 1, namespaced: true, predict: predictRoutes,
-		synopsis: "List routes, read access logs, start maintenance",
-		description: `
+	unchecked := show.UncheckedTasks{}
+	return &cli.Command{
+		Meta: m, Name: "route", Args: "[host]", Max: 1, Namespaced: true, Predict: cli.PredictRoutes,
+		Synopsis: "List routes, read access logs, start maintenance",
+		Description: `
 Lists the routes and exposed ports, with their target tasks, the number of healthy instances, the number of edge nodes
 that serve them, and how long their certificates are valid. If a route is not ready, the reason is shown below the
 table.
@@ -28,7 +30,7 @@ table.
 With a host, a URL or a port number, shows the matching routes in detail, and the addresses of the edge nodes.
 
 A route's options go into the task file, as shown below. Changing them restarts no instance.`,
-		example: `
+		Example: `
 $ cube route
 $ cube route web.example.com
 $ cube route maintenance on web.example.com
@@ -43,22 +45,22 @@ route "web.example.com" {
   compress   = true
   access_log = true
 }`,
-		flags: read.declare,
-		run: readAndShow(&read, "listing routes",
-			func(ctx context.Context, s *session, c api.Cluster, args []string) ([]*api.RouteView, error) {
-				routes, err := queryList(ctx, s, &read, c, api.CapRead, c.ListRoutes)
-				routes = slices.DeleteFunc(routes, func(v *api.RouteView) bool { return !s.inNamespace(v.Job) })
+		Flags: read.Declare,
+		Run: cli.ReadAndShow(&read, "listing routes",
+			func(ctx context.Context, s *cli.Session, c api.Cluster, args []string) ([]*api.RouteView, error) {
+				routes, err := cli.QueryList(ctx, s, &read, c, api.CapRead, c.ListRoutes)
+				routes = slices.DeleteFunc(routes, func(v *api.RouteView) bool { return !s.InNamespace(v.Job) })
 				detailed = len(args) > 0
 				if detailed && err == nil {
 					routes, err = matchingRoutes(routes, args[0])
 					for _, v := range routes {
 						if !v.UI {
-							unchecked.load(ctx, c, v.Job)
+							unchecked.Load(ctx, c, v.Job)
 						}
 					}
 				}
 				return routes, err
-			}, func(s *session, f format, routes []*api.RouteView) {
+			}, func(s *cli.Session, f cli.Format, routes []*api.RouteView) {
 				if detailed {
 					printRouteDetails(s, f, routes, unchecked)
 				} else {
@@ -90,29 +92,29 @@ func routeArgument(arg string) api.Route {
 	return api.NewRoute(arg)
 }
 
-func printRoutes(s *session, f format, routes []*api.RouteView) {
+func printRoutes(s *cli.Session, f cli.Format, routes []*api.RouteView) {
 	if len(routes) == 0 {
-		s.print("No routes. To add one, put this in a task: route \"web.example.com\" {}\n")
+		s.Print("No routes. To add one, put this in a task: route \"web.example.com\" {}\n")
 		return
 	}
-	t := newTable("Route", "Target", "Healthy", "Edges", "Certificate", "URL")
-	t.optional = []string{"URL"}
-	t.blank = "-"
-	problems := problemList{}
+	t := cli.NewTable("Route", "Target", "Healthy", "Edges", "Certificate", "URL")
+	t.Optional = []string{"URL"}
+	t.Blank = "-"
+	problems := show.ProblemList{}
 	for _, v := range routes {
-		t.add(v.Name, routeTarget(v), routeHealth(v), edgeCount(v), certificateSummary(f, v.Certificate), v.URL)
-		problems.add(v.Name, v.Problem)
-		for _, problem := range httpsProblems(f, v) {
-			problems.add(v.Name, problem)
+		t.Add(v.Name, routeTarget(v), routeHealth(v), edgeCount(v), show.CertificateSummary(f, v.Certificate), v.URL)
+		problems.Add(v.Name, v.Problem)
+		for _, problem := range show.HTTPSProblems(f, v) {
+			problems.Add(v.Name, problem)
 		}
 	}
-	s.printTable(f, t)
-	problems.print(s)
+	s.PrintTable(f, t)
+	problems.Print(s)
 	printEdgeRecords(s, f, routes[0].Edges)
 }
 
 // printEdgeRecords lists the DNS records that the leader manages, if there are any.
-func printEdgeRecords(s *session, f format, edges []api.EdgeView) {
+func printEdgeRecords(s *cli.Session, f cli.Format, edges []api.EdgeView) {
 	var rows [][]string
 	for _, e := range edges {
 		for _, r := range e.Records {
@@ -123,21 +125,21 @@ func printEdgeRecords(s *session, f format, edges []api.EdgeView) {
 		return
 	}
 	slices.SortFunc(rows, slices.Compare)
-	s.section("DNS records")
-	t := newTable("Name", "Edge", "Address", "Status")
+	s.Section("DNS records")
+	t := cli.NewTable("Name", "Edge", "Address", "Status")
 	for _, row := range rows {
-		t.add(row...)
+		t.Add(row...)
 	}
-	s.printTable(f, t)
+	s.PrintTable(f, t)
 }
 
 // edgeCount says how many edges are ready. One that the leader can't ask probably still serves its visitors.
 func edgeCount(v *api.RouteView) string {
-	text := fmt.Sprintf("%d/%d", countEdges(v, api.EdgeReady), len(v.Edges))
-	if updating := countEdges(v, api.EdgeUpdating); updating > 0 {
+	text := fmt.Sprintf("%d/%d", show.CountEdges(v, api.EdgeReady), len(v.Edges))
+	if updating := show.CountEdges(v, api.EdgeUpdating); updating > 0 {
 		text += fmt.Sprintf(", %d updating", updating)
 	}
-	switch unknown := countEdges(v, api.EdgeUnknown) + countEdges(v, api.EdgeDisconnected); unknown {
+	switch unknown := show.CountEdges(v, api.EdgeUnknown) + show.CountEdges(v, api.EdgeDisconnected); unknown {
 	case 0:
 		return text
 	case len(v.Edges):
@@ -147,34 +149,34 @@ func edgeCount(v *api.RouteView) string {
 	}
 }
 
-func printRouteDetails(s *session, f format, routes []*api.RouteView, unchecked uncheckedTasks) {
+func printRouteDetails(s *cli.Session, f cli.Format, routes []*api.RouteView, unchecked show.UncheckedTasks) {
 	for i, v := range routes {
 		if i > 0 {
-			s.print("\n")
+			s.Print("\n")
 		}
-		var b block
-		b.add("Route", "%s", v.Name)
-		b.addIf("URL", v.URL)
-		b.addIf("Job", v.Job)
-		b.add("Target", "%s", routeTarget(v))
-		b.addIf("Healthy", routeHealth(v))
-		b.addIf("Options", routeOptions(v))
-		b.add("Status", "%s", cmp.Or(v.Problem, "ready"))
+		var b cli.Block
+		b.Add("Route", "%s", v.Name)
+		b.AddIf("URL", v.URL)
+		b.AddIf("Job", v.Job)
+		b.Add("Target", "%s", routeTarget(v))
+		b.AddIf("Healthy", routeHealth(v))
+		b.AddIf("Options", routeOptions(v))
+		b.Add("Status", "%s", cmp.Or(v.Problem, "ready"))
 		if m := v.Maintenance; m != nil {
-			b.add("Since", "%s, by %s", f.ago(m.Since), cmp.Or(m.By, "unknown"))
+			b.Add("Since", "%s, by %s", f.Ago(m.Since), cmp.Or(m.By, "unknown"))
 		}
-		b.addIf("Note", unchecked.note(v.Job, v.Task, routePort(v)))
-		addCertificate(&b, f, v)
-		s.print(b.render(s.style))
+		b.AddIf("Note", unchecked.Note(v.Job, v.Task, routePort(v)))
+		show.AddCertificate(&b, f, v)
+		s.Print(b.Render(s.Style))
 	}
 	if edges := routes[0].Edges; len(edges) > 0 {
-		s.section("Edge nodes")
-		t := newTable("Name", "Address", "HTTP", "HTTPS", "Status")
-		t.colorColumn(4, s.style.state)
+		s.Section("Edge nodes")
+		t := cli.NewTable("Name", "Address", "HTTP", "HTTPS", "Status")
+		t.ColorColumn(4, s.Style.State)
 		for _, e := range edges {
-			t.add(e.Name, e.Address, strconv.Itoa(e.HTTPPort), strconv.Itoa(e.HTTPSPort), e.Status)
+			t.Add(e.Name, e.Address, strconv.Itoa(e.HTTPPort), strconv.Itoa(e.HTTPSPort), e.Status)
 		}
-		s.printTable(f, t)
+		s.PrintTable(f, t)
 		printEdgeRecords(s, f, edges)
 	}
 }
@@ -194,7 +196,7 @@ func routeTarget(v *api.RouteView) string {
 	if v.Route != nil && v.Route.Redirect != "" {
 		return "redirect to " + v.Route.Redirect
 	}
-	return taskPath(v.Job, v.Task) + " (" + routePort(v) + ")"
+	return cli.TaskPath(v.Job, v.Task) + " (" + routePort(v) + ")"
 }
 
 func routeHealth(v *api.RouteView) string {

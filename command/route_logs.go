@@ -11,34 +11,35 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/command/cli"
 	"cube/internal/lib/signal"
 )
 
-func newRouteLogs(m *Meta) *command {
+func newRouteLogs(m *cli.Meta) *cli.Command {
 	var r accessLogReader
-	return &command{
-		meta: m, name: "route logs", args: "<host>", min: 1, max: 1, namespaced: true, predict: predictRoutes,
-		synopsis: "Show the latest requests to a site",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "route logs", Args: "<host>", Min: 1, Max: 1, Namespaced: true, Predict: cli.PredictRoutes,
+		Synopsis: "Show the latest requests to a site",
+		Description: `
 Shows the access log of a host, or of all of a job's routes. The routes need access_log = true. Each line has the time,
 the visitor's address, the status, the request without its query, the size, the duration and the user agent.
 
 Each edge node remembers up to 10,000 requests for a host, until its edge process restarts. To keep more, write the
 output of -f to a file.`,
-		example: `
+		Example: `
 $ cube route logs shop.example.com
 $ cube route logs shop.example.com -f -json`,
-		flags: func(f *flag.FlagSet) {
+		Flags: func(f *flag.FlagSet) {
 			f.BoolVar(&r.follow, "f", false, "Keep showing new requests.")
 			f.IntVar(&r.tail, "tail", 100, "Show only the last `n` requests.")
 			f.BoolVar(&r.json, "json", false, "Print each request as a line of JSON.")
 		},
-		run: func(ctx context.Context, s *session, args []string) error {
+		Run: func(ctx context.Context, s *cli.Session, args []string) error {
 			if r.tail < 0 {
 				return errors.New("-tail must not be negative")
 			}
 			if err := r.run(ctx, s, args[0]); err != nil && ctx.Err() == nil {
-				return failed(err, "reading the access log")
+				return cli.Failed(err, "reading the access log")
 			}
 			return nil
 		},
@@ -53,8 +54,8 @@ type accessLogReader struct {
 	warning string // from the previous read
 }
 
-func (r *accessLogReader) run(ctx context.Context, s *session, name string) error {
-	cluster, err := s.cluster()
+func (r *accessLogReader) run(ctx context.Context, s *cli.Session, name string) error {
+	cluster, err := s.Cluster()
 	if err != nil {
 		return err
 	}
@@ -80,12 +81,12 @@ func (r *accessLogReader) run(ctx context.Context, s *session, name string) erro
 }
 
 // read returns the requests since the previous call, oldest first.
-func (r *accessLogReader) read(ctx context.Context, s *session, c api.Cluster, sites []site,
+func (r *accessLogReader) read(ctx context.Context, s *cli.Session, c api.Cluster, sites []site,
 	tail int) (requests []api.LoggedRequest, _ error) {
 	warning := ""
 	for _, site := range sites {
 		log, err := c.AccessLog(ctx, site.job, api.AccessLogQuery{Host: site.host, Tail: tail, Cursor: r.cursors[site]})
-		if r.follow && serversAway(err, 0) {
+		if r.follow && cli.ServersAway(err, 0) {
 			warning = "servers unreachable, retrying"
 			continue
 		} else if err != nil {
@@ -98,21 +99,21 @@ func (r *accessLogReader) read(ctx context.Context, s *session, c api.Cluster, s
 		requests = append(requests, log.Requests...)
 	}
 	if warning != "" && warning != r.warning {
-		fmt.Fprintln(s.Stderr, "Warning: "+printable(warning))
+		fmt.Fprintln(s.Stderr, "Warning: "+cli.Printable(warning))
 	}
 	r.warning = warning
 	slices.SortStableFunc(requests, func(a, b api.LoggedRequest) int { return a.Time.Compare(b.Time) })
 	return requests, nil
 }
 
-func (r *accessLogReader) print(s *session, requests []api.LoggedRequest) {
+func (r *accessLogReader) print(s *cli.Session, requests []api.LoggedRequest) {
 	for _, q := range requests {
 		if r.json {
 			line, _ := json.Marshal(q) // It was decoded from JSON.
-			s.print(string(line) + "\n")
+			s.Print(string(line) + "\n")
 			continue
 		}
-		s.print(printable(fmt.Sprintf("%s  %s  %d  %s %s%s  %s  %d ms  %q", q.Time.Format(time.RFC3339), q.Client,
+		s.Print(cli.Printable(fmt.Sprintf("%s  %s  %d  %s %s%s  %s  %d ms  %q", q.Time.Format(time.RFC3339), q.Client,
 			q.Status, q.Method, q.Host, q.Path, api.FormatBytes(q.Bytes), q.Duration.Milliseconds(),
 			q.UserAgent)) + "\n")
 	}

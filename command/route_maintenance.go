@@ -13,33 +13,36 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
+	"cube/command/cli"
 	"cube/command/project"
+	"cube/command/show"
+	"cube/command/wait"
 	"cube/internal/lib/signal"
 )
 
-func newRouteMaintenance(m *Meta) *command {
+func newRouteMaintenance(m *cli.Meta) *cli.Command {
 	var page string
-	var output readFlags
-	return &command{
-		meta: m, name: "route maintenance", args: "<on|off> <host>", min: 2, max: 2, namespaced: true,
-		predict:  predictRoutes,
-		synopsis: "Show a maintenance page instead of a site",
-		description: `
+	var output cli.ReadFlags
+	return &cli.Command{
+		Meta: m, Name: "route maintenance", Args: "<on|off> <host>", Min: 2, Max: 2, Namespaced: true,
+		Predict:  cli.PredictRoutes,
+		Synopsis: "Show a maintenance page instead of a site",
+		Description: `
 Makes the edge nodes answer all requests for a host with a maintenance page and status 503. With a job's name instead of
 a host, it applies to all of that job's routes.
 
 The instances keep running, and other tasks can still reach them. Maintenance lasts until you turn it off, even if you
 deploy or stop the job.`,
-		example: `
+		Example: `
 $ cube route maintenance on shop.example.com
 $ cube route maintenance on shop.example.com -page back-soon.html
 $ cube route maintenance off shop.example.com`,
-		flags: func(f *flag.FlagSet) {
+		Flags: func(f *flag.FlagSet) {
 			f.StringVar(&page, "page", "",
 				"Show this HTML `file` instead of the default page. Embed its styles and images.")
-			f.BoolVar(&output.json, "json", false, "Print the affected routes as JSON.")
+			f.BoolVar(&output.JSON, "json", false, "Print the affected routes as JSON.")
 		},
-		run: func(ctx context.Context, s *session, args []string) error {
+		Run: func(ctx context.Context, s *cli.Session, args []string) error {
 			if args[0] != "on" && args[0] != "off" {
 				slices.Reverse(args)
 			}
@@ -49,9 +52,9 @@ $ cube route maintenance off shop.example.com`,
 			}
 			routes, err := setMaintenance(ctx, s, args[1], request)
 			if err != nil {
-				return failed(err, "turning maintenance %s", args[0])
+				return cli.Failed(err, "turning maintenance %s", args[0])
 			}
-			if done, err := output.emit(s, routes); done {
+			if done, err := output.Emit(s, routes); done {
 				return err
 			}
 			printMaintenance(s, routes)
@@ -87,8 +90,9 @@ func maintenanceRequest(state, file string) (r api.MaintenanceRequest, _ error) 
 }
 
 // setMaintenance returns the routes once the edges have loaded the change, so that a script can start its work.
-func setMaintenance(ctx context.Context, s *session, name string, r api.MaintenanceRequest) ([]*api.RouteView, error) {
-	cluster, err := s.cluster()
+func setMaintenance(ctx context.Context, s *cli.Session, name string,
+	r api.MaintenanceRequest) ([]*api.RouteView, error) {
+	cluster, err := s.Cluster()
 	if err != nil {
 		return nil, err
 	}
@@ -98,24 +102,24 @@ func setMaintenance(ctx context.Context, s *session, name string, r api.Maintena
 	}
 	for _, site := range sitesOf(routes) {
 		r.Host = site.host
-		_, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) ([]api.Maintenance, error) {
+		_, err := cli.Write(ctx, s, func(ctx context.Context, w api.WriteMeta) ([]api.Maintenance, error) {
 			return cluster.SetMaintenance(ctx, site.job, r, w)
 		})
 		if err != nil {
 			return nil, err
 		}
 	}
-	waiting, cancel := context.WithTimeout(ctx, edgeWait)
+	waiting, cancel := context.WithTimeout(ctx, wait.EdgeWait)
 	defer cancel()
 	for {
 		routes, err = siteRoutes(ctx, s, cluster, name)
-		if err != nil || countEdges(routes[0], api.EdgeUpdating) == 0 || !signal.Pause(waiting, edgePoll) {
+		if err != nil || show.CountEdges(routes[0], api.EdgeUpdating) == 0 || !signal.Pause(waiting, wait.EdgePoll) {
 			return routes, err
 		}
 	}
 }
 
-func printMaintenance(s *session, routes []*api.RouteView) {
+func printMaintenance(s *cli.Session, routes []*api.RouteView) {
 	var lines []string
 	for _, v := range routes {
 		state := "out of maintenance"
@@ -124,9 +128,9 @@ func printMaintenance(s *session, routes []*api.RouteView) {
 		} else if v.Problem != "" {
 			state += ", but " + v.Name + " is not ready: " + v.Problem
 		}
-		lines = append(lines, printable(v.Route.Host+" is "+state)+"\n")
+		lines = append(lines, cli.Printable(v.Route.Host+" is "+state)+"\n")
 	}
-	s.print(strings.Join(slices.Compact(lines), ""))
+	s.Print(strings.Join(slices.Compact(lines), ""))
 	for _, e := range routes[0].Edges {
 		if e.Status != api.EdgeReady && e.Status != api.EdgeDraining {
 			fmt.Fprintf(s.Stderr, "Warning: edge node %s is %s, and has not confirmed the change\n", e.Name, e.Status)
@@ -148,18 +152,18 @@ func sitesOf(routes []*api.RouteView) (sites []site) {
 
 // siteRoutes returns the routes of a host or a job, or an error if there are none. A host doesn't select the wildcard
 // that matches it, which serves other sites too.
-func siteRoutes(ctx context.Context, s *session, c api.Cluster, name string) ([]*api.RouteView, error) {
+func siteRoutes(ctx context.Context, s *cli.Session, c api.Cluster, name string) ([]*api.RouteView, error) {
 	target := routeArgument(name)
 	if target.Path != "" {
 		return nil, fmt.Errorf("this command applies to a whole host or job: remove %.80q", target.Path)
 	}
-	routes, err := queryList(ctx, s, &readFlags{}, c, api.CapRead, c.ListRoutes)
-	job := api.QualifiedName(cmp.Or(s.general.namespace, api.DefaultNamespace), name)
+	routes, err := cli.QueryList(ctx, s, &cli.ReadFlags{}, c, api.CapRead, c.ListRoutes)
+	job := api.QualifiedName(cmp.Or(s.Flags.Namespace, api.DefaultNamespace), name)
 	if strings.Contains(name, ":") {
 		job = api.QualifiedName(api.SplitName(name))
 	}
 	routes = slices.DeleteFunc(routes, func(v *api.RouteView) bool {
-		return v.Route == nil || v.UI || (v.Job != job && (v.Route.Host != target.Host || !s.inNamespace(v.Job)))
+		return v.Route == nil || v.UI || (v.Job != job && (v.Route.Host != target.Host || !s.InNamespace(v.Job)))
 	})
 	if err == nil && len(routes) == 0 {
 		err = fmt.Errorf("no route has the host or job %.80q. To list all routes, run 'cube route'", name)

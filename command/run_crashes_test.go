@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/client/driver"
+	"cube/command/show"
 )
 
 func TestRunShowsCrashes(t *testing.T) { withScenarios(t, 1, runShowsTheCrashOfAHealthyInstance) }
@@ -18,7 +19,7 @@ func runShowsTheCrashOfAHealthyInstance(u user) {
 	u.shows("Last output from db[0] before it first failed with exit code ", "\n    out 1\n    err 1\n")
 
 	for run, want := range []int{4, 2, 2, 0} {
-		tail := readTail(u.t.Context(), u.c.Up(), u.job("db").Allocations[0], uint32(run))
+		tail := show.ReadTail(u.t.Context(), u.c.Up(), u.job("db").Allocations[0], uint32(run))
 		if got := strings.Count(tail, "out 1\n") + strings.Count(tail, "err 1\n"); got != want {
 			u.t.Errorf("run %d: got %q, want %d lines", run, tail, want)
 		}

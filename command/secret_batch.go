@@ -10,7 +10,9 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/command/cli"
 	"cube/command/project"
+	"cube/command/wait"
 	"cube/jobspec/shell"
 )
 
@@ -34,13 +36,13 @@ func (b *secretBatchFlags) declare(f *flag.FlagSet) {
 
 func (b *secretBatchFlags) given() bool { return len(b.envFiles)+len(b.files) > 0 }
 
-func (b *secretBatchFlags) set(ctx context.Context, s *session, o *runFlags) error {
+func (b *secretBatchFlags) set(ctx context.Context, s *cli.Session, o *wait.RunFlags) error {
 	batch, err := b.read(s)
 	if err == nil {
 		err = batch.Complete()
 	}
 	if err != nil {
-		return failed(err, "setting secrets")
+		return cli.Failed(err, "setting secrets")
 	}
 	return changeSecret(ctx, s, o, "setting secrets",
 		func(ctx context.Context, c api.Cluster, w api.WriteMeta) (*api.SecretChange, error) {
@@ -48,22 +50,22 @@ func (b *secretBatchFlags) set(ctx context.Context, s *session, o *runFlags) err
 		})
 }
 
-func (b *secretBatchFlags) read(s *session) (api.SecretBatch, error) {
+func (b *secretBatchFlags) read(s *cli.Session) (api.SecretBatch, error) {
 	batch := api.SecretBatch{Values: map[string][]byte{}}
 	add := func(name string, value []byte) error {
-		name = api.ResolveName(s.general.namespace, name)
+		name = api.ResolveName(s.Flags.Namespace, name)
 		if _, twice := batch.Values[name]; twice {
 			return fmt.Errorf("secret %q is given twice", name)
 		}
 		batch.Values[name] = value
-		return s.checkNamespaceFlag(name)
+		return s.CheckNamespaceFlag(name)
 	}
 	for _, path := range b.envFiles {
 		values, err := readSecretLines(s, path)
 		if err != nil {
 			return batch, fmt.Errorf("%s: %w", path, err)
 		}
-		for _, name := range sortedKeys(values) {
+		for _, name := range cli.SortedKeys(values) {
 			if err := add(name, []byte(values[name])); err != nil {
 				return batch, fmt.Errorf("%s: %w", path, err)
 			}
@@ -86,7 +88,7 @@ func (b *secretBatchFlags) read(s *session) (api.SecretBatch, error) {
 }
 
 // readSecretLines refuses references to variables, which would silently cut a password that contains a dollar sign.
-func readSecretLines(s *session, path string) (map[string]string, error) {
+func readSecretLines(s *cli.Session, path string) (map[string]string, error) {
 	text, err := readSecretsFile(s, path)
 	if err != nil {
 		return nil, err
@@ -100,12 +102,12 @@ func readSecretLines(s *session, path string) (map[string]string, error) {
 	return values, cmp.Or(reference, err)
 }
 
-func readSecretsFile(s *session, path string) ([]byte, error) {
+func readSecretsFile(s *cli.Session, path string) ([]byte, error) {
 	in := s.Stdin
 	if path != "-" {
 		f, err := project.OpenNamed(path)
 		if err != nil {
-			return nil, plainPathError(err)
+			return nil, cli.PlainPathError(err)
 		}
 		defer f.Close()
 		in = f

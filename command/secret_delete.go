@@ -6,33 +6,34 @@ import (
 	"fmt"
 
 	"cube/api"
+	"cube/command/cli"
 )
 
-func newSecretDelete(m *Meta) *command {
+func newSecretDelete(m *cli.Meta) *cli.Command {
 	var yes bool
-	return &command{
-		meta: m, name: "secret delete", args: "<name>", min: 1, max: 1, predict: predictSecrets,
-		secretArg: true,
-		synopsis:  "Delete a secret",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "secret delete", Args: "<name>", Min: 1, Max: 1, Predict: cli.PredictSecrets,
+		SecretArg: true,
+		Synopsis:  "Delete a secret",
+		Description: `
 Deletes all versions of a secret. The secret must not be in use. In a terminal, asks for confirmation first.`,
-		example: "$ cube secret delete db-password",
-		flags:   func(f *flag.FlagSet) { f.BoolVar(&yes, "yes", false, "Skip the confirmation prompt.") },
-		run: func(ctx context.Context, s *session, args []string) error {
-			cluster, err := s.cluster()
+		Example: "$ cube secret delete db-password",
+		Flags:   func(f *flag.FlagSet) { f.BoolVar(&yes, "yes", false, "Skip the confirmation prompt.") },
+		Run: func(ctx context.Context, s *cli.Session, args []string) error {
+			cluster, err := s.Cluster()
 			if err != nil {
 				return err
 			}
-			err = s.confirm(yes || !s.isTerminal(), fmt.Sprintf("Delete secret %q and all its versions?", args[0]))
+			err = s.Confirm(yes || !s.IsTerminal(), fmt.Sprintf("Delete secret %q and all its versions?", args[0]))
 			if err == nil {
-				_, err = write(ctx, s, func(ctx context.Context, w api.WriteMeta) (struct{}, error) {
+				_, err = cli.Write(ctx, s, func(ctx context.Context, w api.WriteMeta) (struct{}, error) {
 					return struct{}{}, cluster.DeleteSecret(ctx, args[0], w)
 				})
 			}
 			if err != nil {
-				return failed(err, "deleting secret %q", args[0])
+				return cli.Failed(err, "deleting secret %q", args[0])
 			}
-			s.print(fmt.Sprintf("Deleted secret %q\n", args[0]))
+			s.Print(fmt.Sprintf("Deleted secret %q\n", args[0]))
 			return nil
 		},
 	}

@@ -5,34 +5,35 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/command/cli"
 )
 
-func newSecretGet(m *Meta) *command {
-	var read readFlags
-	return &command{
-		meta: m, name: "secret get", args: "<name> [version]", min: 1, max: 2, predict: predictSecrets,
-		secretArg: true,
-		synopsis:  "Print the value of a secret",
-		description: `
+func newSecretGet(m *cli.Meta) *cli.Command {
+	var read cli.ReadFlags
+	return &cli.Command{
+		Meta: m, Name: "secret get", Args: "<name> [version]", Min: 1, Max: 2, Predict: cli.PredictSecrets,
+		SecretArg: true,
+		Synopsis:  "Print the value of a secret",
+		Description: `
 Prints the value of a secret. This requires the admin role and is recorded in the audit log. If the output is
 redirected, the value is written exactly as stored. With -json, it is encoded in base64.`,
-		example: `
+		Example: `
 $ cube secret get db-password
 $ cube secret get shop:tls.key 2 > old.key`,
-		flags: read.declareData,
-		run: readAndShow(&read, "reading secret %q",
-			func(ctx context.Context, _ *session, c api.Cluster, args []string) (*api.SecretValue, error) {
+		Flags: read.DeclareData,
+		Run: cli.ReadAndShow(&read, "reading secret %q",
+			func(ctx context.Context, _ *cli.Session, c api.Cluster, args []string) (*api.SecretValue, error) {
 				version, err := secretVersionArg(args)
 				if err != nil {
 					return nil, err
 				}
 				return c.SecretValue(ctx, args[0], version)
-			}, func(s *session, _ format, v *api.SecretValue) {
+			}, func(s *cli.Session, _ cli.Format, v *api.SecretValue) {
 				text := string(v.Value)
-				if s.isTerminal() {
-					text = printableLines(strings.TrimSuffix(text, "\n")) + "\n"
+				if s.IsTerminal() {
+					text = cli.PrintableLines(strings.TrimSuffix(text, "\n")) + "\n"
 				}
-				s.print(text)
+				s.Print(text)
 			}),
 	}
 }

@@ -8,43 +8,44 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/command/cli"
 )
 
-func newSecretList(m *Meta) *command {
-	var read readFlags
-	return &command{
-		meta: m, name: "secret list", max: 0, namespaced: true,
-		synopsis:    "List secrets",
-		description: "Lists secrets and the jobs that use them. Values are never shown.",
-		example:     "$ cube secret list",
-		flags:       read.declare,
-		run: readAndShow(&read, "listing secrets",
-			func(ctx context.Context, s *session, c api.Cluster, _ []string) ([]*api.Secret, error) {
-				all, err := queryList(ctx, s, &read, c, api.CapSecretUse, c.ListSecrets)
+func newSecretList(m *cli.Meta) *cli.Command {
+	var read cli.ReadFlags
+	return &cli.Command{
+		Meta: m, Name: "secret list", Max: 0, Namespaced: true,
+		Synopsis:    "List secrets",
+		Description: "Lists secrets and the jobs that use them. Values are never shown.",
+		Example:     "$ cube secret list",
+		Flags:       read.Declare,
+		Run: cli.ReadAndShow(&read, "listing secrets",
+			func(ctx context.Context, s *cli.Session, c api.Cluster, _ []string) ([]*api.Secret, error) {
+				all, err := cli.QueryList(ctx, s, &read, c, api.CapSecretUse, c.ListSecrets)
 				return slices.DeleteFunc(all, func(c *api.Secret) bool {
-					return s.general.namespace != "" &&
-						api.NamespaceOf(c.Name) != string(api.RootNamespace(s.general.namespace))
+					return s.Flags.Namespace != "" &&
+						api.NamespaceOf(c.Name) != string(api.RootNamespace(s.Flags.Namespace))
 				}), err
 			}, printSecrets),
 	}
 }
 
-func printSecrets(s *session, f format, all []*api.Secret) {
+func printSecrets(s *cli.Session, f cli.Format, all []*api.Secret) {
 	if len(all) == 0 {
-		s.print("No secrets. To create one: cube secret set" + s.repeatNamespace() + " <name>\n")
+		s.Print("No secrets. To create one: cube secret set" + s.RepeatNamespace() + " <name>\n")
 		return
 	}
-	t := newTable("Name", "Version", "Set", "By", "Used By")
-	t.noTruncate, t.optional = []string{"Name"}, []string{"By"}
+	t := cli.NewTable("Name", "Version", "Set", "By", "Used By")
+	t.NoTruncate, t.Optional = []string{"Name"}, []string{"By"}
 	lost := false
 	for _, c := range all {
 		current := c.Versions[0]
 		lost = lost || current.Lost
-		t.add(c.Name, secretVersionText(current), f.ago(current.SetAt), current.SetBy, brief.List(secretUsers(c), 5))
+		t.Add(c.Name, secretVersionText(current), f.Ago(current.SetAt), current.SetBy, brief.List(secretUsers(c), 5))
 	}
-	s.printTable(f, t)
+	s.PrintTable(f, t)
 	if lost {
-		s.print("\nSome values were lost because the cluster was restored without the recovery key. Set them again\n")
+		s.Print("\nSome values were lost because the cluster was restored without the recovery key. Set them again\n")
 	}
 }
 
@@ -57,7 +58,7 @@ func secretUsers(c *api.Secret) (users []string) {
 			versions[job] = append(versions[job], fmt.Sprint(v.Version))
 		}
 	}
-	for _, job := range sortedKeys(versions) {
+	for _, job := range cli.SortedKeys(versions) {
 		used := versions[job]
 		switch {
 		case len(used) > 1:

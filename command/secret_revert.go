@@ -7,23 +7,25 @@ import (
 	"strconv"
 
 	"cube/api"
+	"cube/command/cli"
+	"cube/command/wait"
 )
 
-func newSecretRevert(m *Meta) *command {
-	var o runFlags
-	return &command{
-		meta: m, name: "secret revert", args: "<name> [version]", min: 1, max: 2, predict: predictSecrets,
-		mayLoseData: true,
-		secretArg:   true,
-		synopsis:    "Revert a secret to an earlier value",
-		description: `
+func newSecretRevert(m *cli.Meta) *cli.Command {
+	var o wait.RunFlags
+	return &cli.Command{
+		Meta: m, Name: "secret revert", Args: "<name> [version]", Min: 1, Max: 2, Predict: cli.PredictSecrets,
+		MayLoseData: true,
+		SecretArg:   true,
+		Synopsis:    "Revert a secret to an earlier value",
+		Description: `
 Stores the value of an earlier version as a new version and rolls it out like 'cube secret set'. The default is the
 version before the current one. 'cube secret history' lists all versions.`,
-		example: `
+		Example: `
 $ cube secret revert api-token
 $ cube secret revert api-token 3`,
-		flags: func(f *flag.FlagSet) { declareRotation(&o, f) },
-		run: func(ctx context.Context, s *session, args []string) error {
+		Flags: func(f *flag.FlagSet) { declareRotation(&o, f) },
+		Run: func(ctx context.Context, s *cli.Session, args []string) error {
 			to, err := secretVersionArg(args)
 			if err != nil {
 				return err

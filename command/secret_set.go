@@ -9,17 +9,19 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/command/cli"
+	"cube/command/wait"
 )
 
-func newSecretSet(m *Meta) *command {
-	var o runFlags
+func newSecretSet(m *cli.Meta) *cli.Command {
+	var o wait.RunFlags
 	var batch secretBatchFlags
-	return &command{
-		meta: m, name: "secret set", args: "[name]", max: -1, predict: predictSecrets, readsInput: true,
-		mayLoseData: true,
-		secretArg:   true,
-		synopsis:    "Create a secret or change its value",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "secret set", Args: "[name]", Max: -1, Predict: cli.PredictSecrets, ReadsInput: true,
+		MayLoseData: true,
+		SecretArg:   true,
+		Synopsis:    "Create a secret or change its value",
+		Description: `
 Reads a value of up to 64 KiB from standard input and stores it exactly as given. In a terminal, prompts for the value
 without showing it. To change several secrets in one rollout, use -from-env-file or -from-file instead of a name.
 Either all of them are stored, or none.
@@ -30,16 +32,16 @@ codes.
 
 A database keeps its password in its data, so change it there first. If a task with data uses the secret as a password,
 the command asks for -accept-loss. The page "Secrets" in the documentation has the steps for PostgreSQL.`,
-		example: `
+		Example: `
 $ cube secret set api-token
 $ cube secret set shop:tls.key < tls.key
 $ cube secret set -from-env-file secrets.env
 $ cube secret set -from-file tls.crt=cert.pem -from-file tls.key=key.pem`,
-		flags: func(f *flag.FlagSet) {
+		Flags: func(f *flag.FlagSet) {
 			declareRotation(&o, f)
 			batch.declare(f)
 		},
-		run: func(ctx context.Context, s *session, args []string) error {
+		Run: func(ctx context.Context, s *cli.Session, args []string) error {
 			if batch.given() == (len(args) > 0) {
 				return errors.New("give either the name of one secret, or -from-env-file or -from-file for several")
 			}
@@ -55,7 +57,7 @@ $ cube secret set -from-file tls.crt=cert.pem -from-file tls.key=key.pem`,
 			}
 			value, err := readSecret(s, name)
 			if err != nil {
-				return failed(err, "setting secret %q", name)
+				return cli.Failed(err, "setting secret %q", name)
 			}
 			return changeSecret(ctx, s, &o, fmt.Sprintf("setting secret %q", name),
 				func(ctx context.Context, c api.Cluster, w api.WriteMeta) (*api.SecretChange, error) {
@@ -65,26 +67,26 @@ $ cube secret set -from-file tls.crt=cert.pem -from-file tls.key=key.pem`,
 	}
 }
 
-func declareRotation(o *runFlags, f *flag.FlagSet) {
-	f.BoolVar(&o.detach, "detach", false, "Return immediately instead of waiting for the jobs that use the secret.")
-	f.BoolVar(&o.json, "json", false, "Print the API response as JSON and return immediately.")
-	timeoutVar(f, &o.timeout, ", or until a deployment has ended")
+func declareRotation(o *wait.RunFlags, f *flag.FlagSet) {
+	f.BoolVar(&o.Detach, "detach", false, "Return immediately instead of waiting for the jobs that use the secret.")
+	f.BoolVar(&o.JSON, "json", false, "Print the API response as JSON and return immediately.")
+	cli.TimeoutVar(f, &o.Timeout, ", or until a deployment has ended")
 }
 
 // changeSecret submits a change to a secret and waits for the affected jobs to roll out the new value.
-func changeSecret(ctx context.Context, s *session, o *runFlags, action string,
+func changeSecret(ctx context.Context, s *cli.Session, o *wait.RunFlags, action string,
 	change func(context.Context, api.Cluster, api.WriteMeta) (*api.SecretChange, error)) error {
-	cluster, err := s.cluster()
+	cluster, err := s.Cluster()
 	if err != nil {
 		return err
 	}
-	c, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.SecretChange, error) {
+	c, err := cli.Write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.SecretChange, error) {
 		return change(ctx, cluster, w)
 	})
 	if err != nil {
-		return failed(err, "%s", action)
+		return cli.Failed(err, "%s", action)
 	}
-	if done, err := (&readFlags{json: o.json}).emit(s, c); done {
+	if done, err := (&cli.ReadFlags{JSON: o.JSON}).Emit(s, c); done {
 		return err
 	}
 	text := storedText(api.StoredSecret{Name: c.Name, Version: c.Version, Changed: c.Changed})
@@ -104,24 +106,24 @@ func changeSecret(ctx context.Context, s *session, o *runFlags, action string,
 		text += rolling + brief.List(jobs, 5)
 	}
 	for line := range strings.SplitSeq(text, "\n") {
-		s.print(printable(line) + "\n")
+		s.Print(cli.Printable(line) + "\n")
 	}
-	s.printWarnings(c.Warnings)
+	s.PrintWarnings(c.Warnings)
 	for _, job := range c.Skipped {
 		fmt.Fprintf(s.Stderr, "Warning: job %q keeps the old value because its deployment is paused or has failed. Resubmit the job with 'cube task run%s', or resume or revert the job and set the secret again\n", job, api.NamespaceFlag(api.NamespaceOf(job)))
 	}
-	if o.detach || len(jobs) == 0 {
+	if o.Detach || len(jobs) == 0 {
 		return nil
 	}
 	undo := "New jobs will still use the new values. To undo the change, set the old ones together."
 	if len(c.Others) == 0 {
-		o.secret = c.Name
+		o.Secret = c.Name
 		undo = fmt.Sprintf("Version %d is still the current value, so new jobs will use it.\n"+
-			"To undo the change: cube secret revert %s", c.Version, printable(s.hintName(c.Name)))
+			"To undo the change: cube secret revert %s", c.Version, cli.Printable(s.HintName(c.Name)))
 	}
-	err = waitForRun(ctx, s, cluster, o, &c.Registered)
-	if errors.Is(err, exitCode(exitNotPlaced)) {
-		s.print("\n" + undo + "\n")
+	err = wait.ForRun(ctx, s, cluster, o, &c.Registered)
+	if errors.Is(err, cli.ExitCode(cli.ExitNotPlaced)) {
+		s.Print("\n" + undo + "\n")
 	}
 	return err
 }

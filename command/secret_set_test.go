@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/command/cli"
 )
 
 // secretRecorder is a cluster that records the last secret that was set.
@@ -33,11 +34,11 @@ func TestSecretSetInput(t *testing.T) {
 		{"db", strings.Repeat("x", api.MaxSecretSize+1), "", "must not exceed 64 KiB"},
 	} {
 		var out strings.Builder
-		cluster, m := &secretRecorder{}, newMeta(strings.NewReader(c.stdin), &out, &out)
+		cluster, m := &secretRecorder{}, cli.NewMeta(strings.NewReader(c.stdin), &out, &out)
 		m.Getenv = func(string) string { return "" }
 		m.Connect = func(string) (api.Cluster, error) { return cluster, nil }
 		code := newSecretSet(m).Execute(strings.Fields(c.args))
-		if cluster.stored != c.stored || (code == exitOK) != (c.stored != "") ||
+		if cluster.stored != c.stored || (code == cli.ExitOK) != (c.stored != "") ||
 			!strings.Contains(out.String(), c.says) || strings.Contains(out.String(), "hunter2") {
 			t.Errorf("%s: stored %q, exit code %d, output:\n%s", c.args, cluster.stored, code, &out)
 		}

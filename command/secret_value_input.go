@@ -6,16 +6,17 @@ import (
 	"io"
 
 	"cube/api"
+	"cube/command/cli"
 )
 
-func readSecret(s *session, name string) (value []byte, err error) {
-	if terminal, ok := terminalOf(s.Stdin); ok {
-		value, err = promptSecret(terminal, s.Stderr, fmt.Sprintf("Value for %s: ", name))
+func readSecret(s *cli.Session, name string) (value []byte, err error) {
+	if terminal, ok := cli.TerminalOf(s.Stdin); ok {
+		value, err = cli.PromptSecret(terminal, s.Stderr, fmt.Sprintf("Value for %s: ", name))
 	} else {
 		value, err = io.ReadAll(io.LimitReader(s.Stdin, api.MaxSecretSize+1))
 	}
 	if err != nil {
-		return nil, plainPathError(err)
+		return nil, cli.PlainPathError(err)
 	}
 	if len(value) > 0 && bytes.IndexByte(value, '\n') == len(value)-1 {
 		fmt.Fprintln(s.Stderr, "Note: the value ends with a newline. To avoid this, use printf instead of echo")

@@ -10,6 +10,7 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
+	"cube/command/cli"
 	"cube/internal/lib/signal"
 )
 
@@ -20,12 +21,12 @@ const (
 	restartLockRequestTimeout = 30 * time.Second
 )
 
-func newServerRestartLock(m *Meta) *command {
+func newServerRestartLock(m *cli.Meta) *cli.Command {
 	var wait time.Duration
-	return &command{
-		meta: m, name: "server restart-lock",
-		synopsis: "Acquire the lock to restart the local agent",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "server restart-lock",
+		Synopsis: "Acquire the lock to restart the local agent",
+		Description: `
 Acquires the cluster's restart lock for the agent on this machine, and exits with 0. Restart the agent right afterward.
 Only one server can hold the lock at a time, so you can run this command on all servers at once.
 
@@ -34,25 +35,25 @@ server has restarted and caught up, or expires after two minutes. Clients and si
 
 The command always uses the agent's Unix socket, and ignores tokens and logins. If it can't acquire the lock in time,
 it prints the reason and exits with 1.`,
-		example: "$ cube server restart-lock && systemctl restart cube",
-		flags: func(f *flag.FlagSet) {
+		Example: "$ cube server restart-lock && systemctl restart cube",
+		Flags: func(f *flag.FlagSet) {
 			f.DurationVar(&wait, "wait", 10*time.Minute, "`Duration` to wait for the lock. With 0, try only once.")
 		},
-		run: func(ctx context.Context, s *session, _ []string) error {
+		Run: func(ctx context.Context, s *cli.Session, _ []string) error {
 			if wait < 0 {
 				return fmt.Errorf("-wait must not be negative, got %s", wait)
 			}
 			// Don't use a saved login. It could direct the request to another server, which would then acquire the lock
 			// for itself.
-			agent, err := rest.NewClient(cmp.Or(s.general.address, s.Getenv("CUBE_ADDR")))
+			agent, err := rest.NewClient(cmp.Or(s.Flags.Address, s.Getenv("CUBE_ADDR")))
 			if err != nil {
-				return failed(err, "connecting")
+				return cli.Failed(err, "connecting")
 			}
 			lock, err := waitForRestartLock(ctx, s, agent, wait)
 			if err != nil {
-				return failed(err, "acquiring the restart lock")
+				return cli.Failed(err, "acquiring the restart lock")
 			}
-			s.print(describeRestartLock(lock) + "\n")
+			s.Print(describeRestartLock(lock) + "\n")
 			return nil
 		},
 	}
@@ -60,7 +61,7 @@ it prints the reason and exits with 1.`,
 
 // waitForRestartLock retries until it acquires the lock, and prints each new reason for waiting. The lock is nil if the
 // agent is only a client.
-func waitForRestartLock(ctx context.Context, s *session, agent *rest.Client,
+func waitForRestartLock(ctx context.Context, s *cli.Session, agent *rest.Client,
 	wait time.Duration) (*api.RestartLock, error) {
 	deadline := s.Now().Add(wait)
 	printed := ""
@@ -71,7 +72,7 @@ func waitForRestartLock(ctx context.Context, s *session, agent *rest.Client,
 		}
 		if err.Error() != printed {
 			printed = err.Error()
-			fmt.Fprintf(s.Stderr, "Waiting: %s\n", printable(printed))
+			fmt.Fprintf(s.Stderr, "Waiting: %s\n", cli.Printable(printed))
 		}
 		if !signal.Pause(ctx, restartLockRetryPause) {
 			return nil, ctx.Err()
@@ -99,7 +100,7 @@ func describeRestartLock(lock *api.RestartLock) string {
 	if lock == nil {
 		return "This agent is a client and can restart at any time"
 	}
-	name := printable(lock.Server)
+	name := cli.Printable(lock.Server)
 	switch {
 	case lock.Expires.IsZero():
 		return fmt.Sprintf("Server %s can restart now: it has no other servers to wait for", name)

@@ -9,38 +9,40 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/command/cli"
+	"cube/command/show"
 	"cube/fsm"
 )
 
-func newService(m *Meta) *command {
-	var read readFlags
+func newService(m *cli.Meta) *cli.Command {
+	var read cli.ReadFlags
 	var detailed bool
-	unchecked := uncheckedTasks{}
-	return &command{
-		meta: m, name: "service", args: "[name]", max: 1, namespaced: true, predict: predictJobs,
-		synopsis: "List DNS names and endpoints for tasks",
-		description: `
+	unchecked := show.UncheckedTasks{}
+	return &cli.Command{
+		Meta: m, Name: "service", Args: "[name]", Max: 1, Namespaced: true, Predict: cli.PredictJobs,
+		Synopsis: "List DNS names and endpoints for tasks",
+		Description: `
 Lists the DNS names that tasks use to reach each other. Every task with a port has a DNS name.
 
 With a job, job/task or DNS name, shows which instances receive traffic, and why the others don't.`,
-		example: `
+		Example: `
 $ cube service
 $ cube service shop/db
 $ cube service db.shop.cube.internal`,
-		flags: read.declare,
-		run: readAndShow(&read, "listing services",
-			func(ctx context.Context, s *session, c api.Cluster, args []string) ([]*api.ServiceView, error) {
+		Flags: read.Declare,
+		Run: cli.ReadAndShow(&read, "listing services",
+			func(ctx context.Context, s *cli.Session, c api.Cluster, args []string) ([]*api.ServiceView, error) {
 				detailed = len(args) > 0
 				if detailed {
 					found, err := findServices(ctx, s, &read, c, args[0])
 					if err == nil {
-						unchecked.load(ctx, c, found[0].Job)
+						unchecked.Load(ctx, c, found[0].Job)
 					}
 					return found, err
 				}
-				all, err := queryList(ctx, s, &read, c, api.CapRead, c.ListServices)
-				return slices.DeleteFunc(all, func(v *api.ServiceView) bool { return !s.inNamespace(v.Job) }), err
-			}, func(s *session, f format, services []*api.ServiceView) {
+				all, err := cli.QueryList(ctx, s, &read, c, api.CapRead, c.ListServices)
+				return slices.DeleteFunc(all, func(v *api.ServiceView) bool { return !s.InNamespace(v.Job) }), err
+			}, func(s *cli.Session, f cli.Format, services []*api.ServiceView) {
 				if detailed {
 					printServiceDetails(s, f, services, unchecked)
 				} else {
@@ -51,22 +53,22 @@ $ cube service db.shop.cube.internal`,
 }
 
 // parseServiceArg accepts a job, job/task or DNS name. The task is empty if the argument only names a job.
-func parseServiceArg(s *session, arg string) (job, task string, err error) {
+func parseServiceArg(s *cli.Session, arg string) (job, task string, err error) {
 	if arg == "" {
 		return "", "", errors.New("the name must not be empty")
 	}
 	name := strings.TrimSuffix(api.CanonicalHost(arg), "."+api.Zone)
 	target, ok := fsm.ParseServiceName(name)
 	if !ok {
-		target.Job, target.Task = splitName(arg)
+		target.Job, target.Task = cli.SplitName(arg)
 	} else if strings.HasSuffix(name, ".ns") {
-		return target.Job, target.Task, s.checkNamespaceFlag(target.Job)
+		return target.Job, target.Task, s.CheckNamespaceFlag(target.Job)
 	}
-	job, err = s.qualify(target.Job)
+	job, err = s.Qualify(target.Job)
 	return job, target.Task, err
 }
 
-func findServices(ctx context.Context, s *session, read *readFlags, c api.Cluster,
+func findServices(ctx context.Context, s *cli.Session, read *cli.ReadFlags, c api.Cluster,
 	arg string) ([]*api.ServiceView, error) {
 	job, task, err := parseServiceArg(s, arg)
 	if err != nil {
@@ -75,13 +77,13 @@ func findServices(ctx context.Context, s *session, read *readFlags, c api.Cluste
 	ofJob := func(ctx context.Context, q api.Query) ([]*api.ServiceView, api.ReadMeta, error) {
 		return c.JobServices(ctx, job, q)
 	}
-	found, err := query(ctx, s, read, ofJob)
+	found, err := cli.Query(ctx, s, read, ofJob)
 	if api.CodeOf(err) == api.CodeNotFound && task == "" {
 		// Tasks in the same job reach each other by task name alone, so accept that form too.
 		task = api.ShortName(job)
 		job, err = jobOfService(ctx, s, read, c, job)
 		if err == nil {
-			found, err = query(ctx, s, read, ofJob)
+			found, err = cli.Query(ctx, s, read, ofJob)
 		}
 	}
 	found = slices.DeleteFunc(found, func(v *api.ServiceView) bool { return task != "" && v.Task != task })
@@ -92,22 +94,23 @@ func findServices(ctx context.Context, s *session, read *readFlags, c api.Cluste
 }
 
 // jobOfService returns the only job that has a task with the given name, which may include a namespace.
-func jobOfService(ctx context.Context, s *session, read *readFlags, c api.Cluster, name string) (string, error) {
-	all, err := query(ctx, s, read, c.ListServices)
+func jobOfService(ctx context.Context, s *cli.Session, read *cli.ReadFlags, c api.Cluster,
+	name string) (string, error) {
+	all, err := cli.Query(ctx, s, read, c.ListServices)
 	var matches []string
 	for _, v := range all {
 		if api.QualifiedName(api.NamespaceOf(v.Job), v.Task) == name {
-			matches = append(matches, taskPath(v.Job, v.Task))
+			matches = append(matches, cli.TaskPath(v.Job, v.Task))
 		}
 	}
 	switch len(matches) {
 	case 0:
 		return "", cmp.Or(err, noService(name))
 	case 1:
-		job, _ := splitName(matches[0])
+		job, _ := cli.SplitName(matches[0])
 		return job, nil
 	}
-	return "", fmt.Errorf("%q matches several services: %s", name, someNames(matches))
+	return "", fmt.Errorf("%q matches several services: %s", name, show.SomeNames(matches))
 }
 
 func noService(name string) error {
@@ -115,53 +118,53 @@ func noService(name string) error {
 		name)
 }
 
-func printServices(s *session, f format, services []*api.ServiceView) {
+func printServices(s *cli.Session, f cli.Format, services []*api.ServiceView) {
 	if len(services) == 0 {
-		s.print("No services. Cube creates a service for every task that has a port block\n")
+		s.Print("No services. Cube creates a service for every task that has a port block\n")
 		return
 	}
-	t := newTable("Name", "Task", "Ports", "Healthy")
-	problems := problemList{}
+	t := cli.NewTable("Name", "Task", "Ports", "Healthy")
+	problems := show.ProblemList{}
 	for _, v := range services {
-		t.add(v.Name, taskPath(v.Job, v.Task), servicePorts(v), healthyEndpoints(v.Counts))
-		problems.add(taskPath(v.Job, v.Task), v.Problem)
+		t.Add(v.Name, cli.TaskPath(v.Job, v.Task), servicePorts(v), healthyEndpoints(v.Counts))
+		problems.Add(cli.TaskPath(v.Job, v.Task), v.Problem)
 	}
-	s.printTable(f, t)
-	problems.print(s)
+	s.PrintTable(f, t)
+	problems.Print(s)
 }
 
-func printServiceDetails(s *session, f format, services []*api.ServiceView, unchecked uncheckedTasks) {
+func printServiceDetails(s *cli.Session, f cli.Format, services []*api.ServiceView, unchecked show.UncheckedTasks) {
 	for i, v := range services {
 		if i > 0 {
-			s.print("\n")
+			s.Print("\n")
 		}
-		var b block
-		b.add("Name", "%s", v.Name)
-		b.add("Task", "%s", taskPath(v.Job, v.Task))
+		var b cli.Block
+		b.Add("Name", "%s", v.Name)
+		b.Add("Task", "%s", cli.TaskPath(v.Job, v.Task))
 		if v.Address.IsValid() {
-			b.add("Address", "%s", v.Address)
+			b.Add("Address", "%s", v.Address)
 		}
-		b.add("Ports", "%s", servicePorts(v))
-		b.add("Allow", "%s", allowedCallers(v))
-		b.add("Healthy", "%s", healthyEndpoints(v.Counts))
-		b.add("Status", "%s", cmp.Or(v.Problem, "ready"))
+		b.Add("Ports", "%s", servicePorts(v))
+		b.Add("Allow", "%s", allowedCallers(v))
+		b.Add("Healthy", "%s", healthyEndpoints(v.Counts))
+		b.Add("Status", "%s", cmp.Or(v.Problem, "ready"))
 		var labels []string
 		for _, p := range v.Ports {
 			labels = append(labels, p.Label)
 		}
-		b.addIf("Note", unchecked.note(v.Job, v.Task, labels...))
-		s.print(b.render(s.style))
+		b.AddIf("Note", unchecked.Note(v.Job, v.Task, labels...))
+		s.Print(b.Render(s.Style))
 		if len(v.Instances) == 0 {
 			continue
 		}
-		s.section("Instances")
-		t := newTable("ID", "Instance", "Node", "Address", "Traffic", "Status")
-		t.optional = []string{"ID", "Node"}
+		s.Section("Instances")
+		t := cli.NewTable("ID", "Instance", "Node", "Address", "Traffic", "Status")
+		t.Optional = []string{"ID", "Node"}
 		for _, in := range v.Instances {
-			t.add(f.id(in.ID), in.Name, in.NodeName, addresses(in.Allocation), trafficOf(in),
+			t.Add(f.ID(in.ID), in.Name, in.NodeName, show.Addresses(in.Allocation), trafficOf(in),
 				cmp.Or(in.Reason, "healthy"))
 		}
-		s.printTable(f, t)
+		s.PrintTable(f, t)
 	}
 }
 
@@ -182,7 +185,7 @@ func servicePorts(v *api.ServiceView) string {
 	for _, p := range v.Ports {
 		number := "dynamic"
 		if p.At != 0 {
-			number = servicePortNumber(p)
+			number = show.ServicePortNumber(p)
 		}
 		ports = append(ports, number+" ("+p.Label+")")
 	}

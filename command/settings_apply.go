@@ -5,20 +5,22 @@ import (
 	"flag"
 
 	"cube/api"
+	"cube/command/cli"
+	"cube/command/show"
 )
 
 // settingsApplication is a run of 'cube settings apply'.
 type settingsApplication struct {
-	read     readFlags
+	read     cli.ReadFlags
 	onlyPlan bool
 }
 
-func newSettingsApply(m *Meta) *command {
+func newSettingsApply(m *cli.Meta) *cli.Command {
 	var a settingsApplication
-	return &command{
-		meta: m, name: "settings apply", args: "<file>", min: 1, max: 1, predict: predictFiles, mayLoseData: true,
-		synopsis: "Replace the cluster's settings with a file's",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "settings apply", Args: "<file>", Min: 1, Max: 1, Predict: cli.PredictFiles, MayLoseData: true,
+		Synopsis: "Replace the cluster's settings with a file's",
+		Description: `
 Shows how the file differs from the cluster's settings, and replaces all of them. What the file leaves out goes back to
 its default, so start from 'cube settings show' if you don't have the file. No server needs a restart.
 
@@ -29,7 +31,7 @@ eab_key needs -accept-loss, and so does lowering keep.
 Write a credential as a string, as file("PATH") or as env("NAME"). Cube encrypts it, and never shows it again. To keep
 the stored one, leave out its key. The command names each file and variable that it reads. To check a file from somebody
 else, use -plan first.`,
-		example: `
+		Example: `
 $ cube settings apply cluster.hcl
 $ cube settings apply -plan cluster.hcl
 
@@ -38,26 +40,26 @@ backup {  # in cluster.hcl
   access_key_id     = "AKIAIOSFODNN7EXAMPLE"
   secret_access_key = env("S3_SECRET")
 }`,
-		flags: func(f *flag.FlagSet) {
+		Flags: func(f *flag.FlagSet) {
 			f.BoolVar(&a.onlyPlan, "plan", false, "Only show the differences.")
-			a.read.declareData(f)
+			a.read.DeclareData(f)
 		},
-		run: onCluster(&a.read, "applying the settings in", a.run),
+		Run: cli.OnCluster(&a.read, "applying the settings in", a.run),
 	}
 }
 
-func (a *settingsApplication) run(ctx context.Context, s *session, c api.Cluster, args []string) error {
+func (a *settingsApplication) run(ctx context.Context, s *cli.Session, c api.Cluster, args []string) error {
 	settings, err := readSettings(s, args[0])
 	if err != nil {
 		return err
 	}
-	plan, err := retry(ctx, s, shouldRetryWrite, func() (*api.SettingsChange, error) {
+	plan, err := cli.Retry(ctx, s, cli.ShouldRetryWrite, func() (*api.SettingsChange, error) {
 		return c.PlanSettings(ctx, *settings)
 	})
 	if err != nil {
 		return err
 	}
-	if !a.read.printsData() {
+	if !a.read.PrintsData() {
 		a.printPlan(s, plan)
 	}
 	if !a.onlyPlan && len(plan.Blocks) > 0 {
@@ -67,32 +69,32 @@ func (a *settingsApplication) run(ctx context.Context, s *session, c api.Cluster
 		}
 		plan.Losses = nil
 	}
-	_, err = a.read.emit(s, plan)
+	_, err = a.read.Emit(s, plan)
 	return err
 }
 
-func (a *settingsApplication) printPlan(s *session, plan *api.SettingsChange) {
+func (a *settingsApplication) printPlan(s *cli.Session, plan *api.SettingsChange) {
 	if len(plan.Blocks) == 0 {
-		s.print("No changes\n")
+		s.Print("No changes\n")
 	}
 	for _, d := range plan.Blocks {
-		printDiff(s, d, 0, "")
+		show.Diff(s, d, 0, "")
 	}
 	if a.onlyPlan {
 		for _, l := range plan.Losses {
-			s.print(printable("Needs -accept-loss "+l.Name+": "+l.Message) + "\n")
+			s.Print(cli.Printable("Needs -accept-loss "+l.Name+": "+l.Message) + "\n")
 		}
 	}
 }
 
-func (a *settingsApplication) apply(ctx context.Context, s *session, c api.Cluster, r api.SettingsRequest) error {
-	stop := s.showWork(ctx, "trying the new settings")
-	_, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.SettingsChange, error) {
+func (a *settingsApplication) apply(ctx context.Context, s *cli.Session, c api.Cluster, r api.SettingsRequest) error {
+	stop := s.ShowWork(ctx, "trying the new settings")
+	_, err := cli.Write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.SettingsChange, error) {
 		return c.ApplySettings(ctx, r, w)
 	})
 	stop()
-	if err == nil && !a.read.printsData() {
-		s.print("Applied the settings\n")
+	if err == nil && !a.read.PrintsData() {
+		s.Print("Applied the settings\n")
 	}
 	return err
 }

@@ -16,13 +16,14 @@ import (
 	"github.com/zclconf/go-cty/cty/function"
 
 	"cube/api"
+	"cube/command/cli"
 	"cube/command/project"
 	"cube/jobspec"
 )
 
 // readSettings parses a settings file. Its functions read files and variables on this computer, so the servers only
 // get values. It names each of them, because the file decides where they are sent, and a diff hides credentials.
-func readSettings(s *session, path string) (*api.Settings, error) {
+func readSettings(s *cli.Session, path string) (*api.Settings, error) {
 	text, err := readSettingsInput(path)
 	if err != nil {
 		return nil, err
@@ -30,7 +31,7 @@ func readSettings(s *session, path string) (*api.Settings, error) {
 	named := map[string]bool{}
 	announce := func(source string) {
 		if !named[source] {
-			fmt.Fprintln(s.Stderr, "Reading "+printable(source))
+			fmt.Fprintln(s.Stderr, "Reading "+cli.Printable(source))
 		}
 		named[source] = true
 	}
@@ -53,7 +54,7 @@ func readSettings(s *session, path string) (*api.Settings, error) {
 }
 
 func readSettingsInput(path string) (string, error) {
-	f, err := openFile(path)
+	f, err := cli.OpenFile(path)
 	if err != nil {
 		return "", err
 	}
@@ -129,7 +130,7 @@ func (f *storesFlag) declare(flags *flag.FlagSet) {
 }
 
 // read returns no stores if the flag isn't set.
-func (f *storesFlag) read(s *session) (given api.GivenStores, _ error) {
+func (f *storesFlag) read(s *cli.Session) (given api.GivenStores, _ error) {
 	if f.file == "" {
 		return given, nil
 	}

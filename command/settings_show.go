@@ -8,22 +8,23 @@ import (
 	"github.com/hashicorp/hcl/v2/hclwrite"
 
 	"cube/api"
+	"cube/command/cli"
 )
 
-func newSettingsShow(m *Meta) *command {
-	var read readFlags
-	return &command{
-		meta: m, name: "settings show", synopsis: "Print the cluster's settings as a file",
-		description: `
+func newSettingsShow(m *cli.Meta) *cli.Command {
+	var read cli.ReadFlags
+	return &cli.Command{
+		Meta: m, Name: "settings show", Synopsis: "Print the cluster's settings as a file",
+		Description: `
 Prints the settings that were applied last, as a file for 'cube settings apply'. Each credential is replaced by a
 placeholder, which keeps the stored value when you apply the file.`,
-		example: "$ cube settings show > cluster.hcl",
-		flags:   read.declareData,
-		run: readAndShow(&read, "reading the settings",
-			func(ctx context.Context, _ *session, c api.Cluster, _ []string) (*api.Settings, error) {
+		Example: "$ cube settings show > cluster.hcl",
+		Flags:   read.DeclareData,
+		Run: cli.ReadAndShow(&read, "reading the settings",
+			func(ctx context.Context, _ *cli.Session, c api.Cluster, _ []string) (*api.Settings, error) {
 				settings, _, err := c.Settings(ctx, api.Query{})
 				return settings, err
-			}, func(s *session, _ format, settings *api.Settings) { s.print(formatSettings(settings)) }),
+			}, func(s *cli.Session, _ cli.Format, settings *api.Settings) { s.Print(formatSettings(settings)) }),
 	}
 }
 
@@ -47,7 +48,7 @@ func formatSettingsBlock(d *api.Diff) string {
 	}
 	b.WriteString(" {\n")
 	for _, f := range d.Fields {
-		fmt.Fprintf(&b, "%s = %s\n", f.Name, printable(f.New))
+		fmt.Fprintf(&b, "%s = %s\n", f.Name, cli.Printable(f.New))
 	}
 	for _, inner := range d.Blocks {
 		b.WriteString(formatSettingsBlock(inner))

@@ -12,20 +12,22 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
+	"cube/command/cli"
+	"cube/command/submit"
 )
 
 // maxShownJobs is the maximum number of jobs listed in a simulation unless -verbose is set.
 const maxShownJobs = 20
 
-func newSim(m *Meta) *command {
-	var variables variableFlags
-	var read readFlags
-	return &command{
-		meta: m, name: "sim", args: "node-down|drain|scale|run <target> ...", min: 2, max: -1,
-		predict: predictSimArgs, readsInput: true, errorCode: exitPlanError,
-		namespaced: true,
-		synopsis:   "Simulate node failures and other changes",
-		description: `
+func newSim(m *cli.Meta) *cli.Command {
+	var variables submit.Inputs
+	var read cli.ReadFlags
+	return &cli.Command{
+		Meta: m, Name: "sim", Args: "node-down|drain|scale|run <target> ...", Min: 2, Max: -1,
+		Predict: predictSimArgs, ReadsInput: true, ErrorCode: cli.ExitPlanError,
+		Namespaced: true,
+		Synopsis:   "Simulate node failures and other changes",
+		Description: `
 Shows what would happen after one or more changes, without making them. The simulation uses the real scheduler and the
 current state of the cluster.
 
@@ -40,45 +42,45 @@ Lower-priority instances can be preempted, as in the real cluster. The result is
 need more capacity while they are in progress.
 
 Exit codes: 0 if everything would fit, 1 if not, 255 on error.`,
-		example: `
+		Example: `
 $ cube sim node-down n3
 $ cube sim drain n3 scale web=12
 $ cube sim run web.hcl node-down n1`,
-		flags: func(f *flag.FlagSet) {
-			variables.declare(f)
-			read.declareData(f)
-			f.BoolVar(&read.verbose, "verbose", false, "List every affected job.")
-			f.BoolVar(&read.stale, "stale", false,
+		Flags: func(f *flag.FlagSet) {
+			variables.Declare(f)
+			read.DeclareData(f)
+			f.BoolVar(&read.Verbose, "verbose", false, "List every affected job.")
+			f.BoolVar(&read.Stale, "stale", false,
 				"Allow any server to answer, not just the leader. The data may be out of date.")
 		},
-		run: func(ctx context.Context, s *session, args []string) error {
-			if err := read.check(); err != nil {
+		Run: func(ctx context.Context, s *cli.Session, args []string) error {
+			if err := read.Check(); err != nil {
 				return err
 			}
 			request, err := parseSimArgs(ctx, s, &variables, args)
 			if err != nil {
 				return err
 			}
-			cluster, err := s.cluster()
+			cluster, err := s.Cluster()
 			if err != nil {
 				return err
 			}
-			sim, err := query(ctx, s, &read, func(ctx context.Context, q api.Query) (*api.Simulation,
+			sim, err := cli.Query(ctx, s, &read, func(ctx context.Context, q api.Query) (*api.Simulation,
 				api.ReadMeta, error) {
 				return cluster.Simulate(ctx, request, q)
 			})
 			if err != nil {
-				return failed(err, "simulating")
+				return cli.Failed(err, "simulating")
 			}
-			done, err := read.emit(s, sim)
+			done, err := read.Emit(s, sim)
 			if err != nil {
 				return err
 			}
 			if !done {
-				printSimulation(s, read.verbose, sim)
+				printSimulation(s, read.Verbose, sim)
 			}
 			if !sim.Fits() {
-				return exitCode(exitChanges)
+				return cli.ExitCode(cli.ExitChanges)
 			}
 			return nil
 		},
@@ -89,13 +91,13 @@ $ cube sim run web.hcl node-down n1`,
 func simChanges() []string { return []string{"node-down", "drain", "scale", "run"} }
 
 // parseSimArgs parses the arguments, which come in pairs.
-func parseSimArgs(ctx context.Context, s *session, variables *variableFlags,
+func parseSimArgs(ctx context.Context, s *cli.Session, variables *submit.Inputs,
 	args []string) (r api.SimulationRequest, err error) {
 	errorf := func(format string, a ...any) error { return fmt.Errorf(format, a...) }
 	for i := 0; i < len(args); i += 2 {
 		word := args[i]
 		if !slices.Contains(simChanges(), word) {
-			if near := nearest(word, simChanges()); near != "" {
+			if near := cli.Nearest(word, simChanges()); near != "" {
 				return r, errorf("unknown change %.40q. Did you mean %s?", word, near)
 			}
 			return r, errorf("unknown change %.40q: must be one of %s", word, strings.Join(simChanges(), ", "))
@@ -117,14 +119,14 @@ func parseSimArgs(ctx context.Context, s *session, variables *variableFlags,
 				return r, errorf("invalid scale %.80q: use a name and a count from 0 to %d, such as web=12", arg,
 					api.MaxTaskInstances)
 			}
-			job, task := splitName(arg[:at])
-			job, err = s.qualify(job)
+			job, task := cli.SplitName(arg[:at])
+			job, err = s.Qualify(job)
 			if err != nil {
 				return r, err
 			}
 			what.Scale = &api.ScaleAssumption{Job: job, Task: task, Count: count}
 		case "run":
-			project, err := Read(ctx, s, variables, namedFile(arg))
+			project, err := submit.Read(ctx, s, variables, submit.NamedSource(arg))
 			if err != nil {
 				return r, err
 			}
@@ -135,28 +137,28 @@ func parseSimArgs(ctx context.Context, s *session, variables *variableFlags,
 	return r, nil
 }
 
-func printSimulation(s *session, all bool, sim *api.Simulation) {
-	paint := green
+func printSimulation(s *cli.Session, all bool, sim *api.Simulation) {
+	paint := cli.Green
 	if !sim.Fits() {
-		paint = red
+		paint = cli.Red
 	}
-	s.print(s.style.paint(paint, sim.Summary) + "\n")
+	s.Print(s.Style.Paint(paint, sim.Summary) + "\n")
 	if len(sim.Jobs) > 0 {
-		s.section("Jobs")
+		s.Section("Jobs")
 		printOutcomes(s, all, sim)
 	}
 	for _, note := range sim.Notes {
-		s.print("\n" + note + "\n")
+		s.Print("\n" + note + "\n")
 	}
 	if len(sim.Data) > 0 {
-		s.section("Data, if the disk is lost too")
+		s.Section("Data, if the disk is lost too")
 	}
 	for _, d := range sim.Data {
-		s.print(printable(d.NodeName+": "+d.Summary) + "\n")
+		s.Print(cli.Printable(d.NodeName+": "+d.Summary) + "\n")
 	}
-	s.section("Nodes")
-	t := newTable("Node", "CPU", "Memory", "Disk", "Leaving", "Arriving")
-	t.blank = "-"
+	s.Section("Nodes")
+	t := cli.NewTable("Node", "CPU", "Memory", "Disk", "Leaving", "Arriving")
+	t.Blank = "-"
 	for i := range sim.Nodes {
 		n := &sim.Nodes[i]
 		name := n.Name
@@ -164,16 +166,16 @@ func printSimulation(s *session, all bool, sim *api.Simulation) {
 			name += " (" + n.Gone + ")"
 		}
 		cells := usageCells(&n.Before, &n.After, n.Gone)
-		t.add(name, cells[0], cells[1], cells[2], strconv.Itoa(n.Leave), strconv.Itoa(n.Arrive))
+		t.Add(name, cells[0], cells[1], cells[2], strconv.Itoa(n.Leave), strconv.Itoa(n.Arrive))
 	}
 	cells := usageCells(&sim.Before, &sim.After, "")
-	t.add("total", cells[0], cells[1], cells[2])
-	s.printTable(format{}, t)
+	t.Add("total", cells[0], cells[1], cells[2])
+	s.PrintTable(cli.Format{}, t)
 }
 
-func printOutcomes(s *session, all bool, sim *api.Simulation) {
-	t := newTable("Name", "Instances", "From", "To")
-	t.blank = "-"
+func printOutcomes(s *cli.Session, all bool, sim *api.Simulation) {
+	t := cli.NewTable("Name", "Instances", "From", "To")
+	t.Blank = "-"
 	var why []string
 	left := 0
 	for i := range sim.Jobs {
@@ -191,19 +193,19 @@ func printOutcomes(s *session, all bool, sim *api.Simulation) {
 			if len(j.Tasks) > 1 || task.Task != api.ShortName(j.Name) {
 				name += "/" + task.Task
 			}
-			t.add(name, task.Summary, wording.NodeCounts(task.From), wording.NodeCounts(task.To))
+			t.Add(name, task.Summary, wording.NodeCounts(task.From), wording.NodeCounts(task.To))
 			why = append(why, task.Reasons...)
 		}
 	}
-	s.printTable(format{}, t)
+	s.PrintTable(cli.Format{}, t)
 	if left > 0 {
-		s.print(fmt.Sprintf("and %s. Use -verbose to list all\n", countOf(left, "more job")))
+		s.Print(fmt.Sprintf("and %s. Use -verbose to list all\n", cli.CountOf(left, "more job")))
 	}
 	if len(why) > 0 {
-		s.print("\n")
+		s.Print("\n")
 	}
 	for _, line := range why {
-		s.print(s.style.paint(yellow, printable(line)) + "\n")
+		s.Print(s.Style.Paint(cli.Yellow, cli.Printable(line)) + "\n")
 	}
 }
 
@@ -214,7 +216,7 @@ func usageCells(before, after *api.Fill, gone string) (cells [3]string) {
 		{before.Held.Memory, before.Total.Memory, after.Held.Memory, after.Total.Memory},
 		{before.Held.Disk, before.Total.Disk, after.Held.Disk, after.Total.Disk},
 	} {
-		was, is := percent(arg[0], arg[1]), percent(arg[2], arg[3])
+		was, is := cli.Percent(arg[0], arg[1]), cli.Percent(arg[2], arg[3])
 		switch {
 		case gone != "":
 			cells[i] = was + " -> -"
@@ -228,8 +230,8 @@ func usageCells(before, after *api.Fill, gone string) (cells [3]string) {
 }
 
 // predictSimArgs provides shell completion for change types and their arguments.
-func predictSimArgs(m *Meta) complete.Predictor {
-	nodes, jobs, files := predictNodes(m), predictJobs(m), predictTaskFiles(m)
+func predictSimArgs(m *cli.Meta) complete.Predictor {
+	nodes, jobs, files := cli.PredictNodes(m), cli.PredictJobs(m), cli.PredictTaskFiles(m)
 	return complete.PredictFunc(func(a complete.Args) []string {
 		switch a.LastCompleted {
 		case "node-down", "drain":

@@ -8,6 +8,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/api/wording"
+	"cube/command/cli"
 )
 
 // someSimulation contains everything that a simulation can report.
@@ -100,7 +101,7 @@ func TestSim(t *testing.T) {
 	p = newTerminal(t, c)
 	p.columns, p.rows = 100, 24
 	p.cube(1, "sim", "node-down", "n3")
-	p.shows(red+"Not everything would fit", yellow+"web: 1 of 6 instances not placed")
+	p.shows(cli.Red+"Not everything would fit", cli.Yellow+"web: 1 of 6 instances not placed")
 
 	c.sim = &api.Simulation{Totals: api.Totals{Stopped: 2}, Jobs: make([]api.JobOutcome, 25)}
 	for i := range c.sim.Jobs {

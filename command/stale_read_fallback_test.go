@@ -8,6 +8,7 @@ import (
 	"github.com/posener/complete"
 
 	"cube/api"
+	"cube/command/cli"
 	"cube/internal/test/cubetest"
 	"cube/internal/test/memnet"
 )
@@ -42,13 +43,13 @@ func TestCommandsWithoutLeader(t *testing.T) {
 		u.cube(0, "task", "explain", "-evals", "-stale")
 		u.complainsOnly("") // What was asked for needs no remark.
 
-		u.takes(writeTimeout.Seconds(), 2*writeTimeout.Seconds(), func() { u.runs(1, fakeTask("api")) })
+		u.takes(cli.WriteTimeout.Seconds(), 2*cli.WriteTimeout.Seconds(), func() { u.runs(1, fakeTask("api")) })
 		u.complains("no leader", "cube server members")
 
 		down := u.through(c.Servers[1].API())
 		down.takes(0, 0.1, func() { down.runs(1, fakeTask("api")) })
 		down.complains("Error running ")
-		if got := predictJobs(down.meta).Predict(complete.Args{}); len(got) != 0 {
+		if got := cli.PredictJobs(down.meta).Predict(complete.Args{}); len(got) != 0 {
 			t.Errorf("completed %q without an answer", got)
 		}
 		c.Servers[1].Return()

@@ -4,13 +4,14 @@ package command
 
 import (
 	"cube/agent"
+	"cube/command/cli"
 )
 
 // superviseCommand is the hidden command that runs alongside each raw_exec instance. Its arguments are defined by the
 // driver.
 type superviseCommand struct{}
 
-func newSuperviseCommand(*Meta) runner { return superviseCommand{} }
+func newSuperviseCommand(*cli.Meta) cli.Runner { return superviseCommand{} }
 
 func (superviseCommand) Help() string {
 	return "Supervises a raw_exec instance. This command is used internally by the agent."

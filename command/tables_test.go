@@ -5,11 +5,11 @@ import (
 	"testing"
 	"time"
 
-	"cube/api"
-	"cube/api/wording"
-
 	"github.com/charmbracelet/x/ansi"
 
+	"cube/api"
+	"cube/api/wording"
+	"cube/command/cli"
 	"cube/internal/model"
 )
 
@@ -173,10 +173,10 @@ func TestAllocationAndEvaluations(t *testing.T) {
 		p.stdout = buffer{}
 		older, newer := model.EvaluationView(c.evals[0], sampleIDs(), wording.Reason),
 			model.EvaluationView(c.evals[1], sampleIDs(), wording.Reason)
-		printEvaluation(p.session(), format{now: time.Now()}, newer)
+		printEvaluation(p.session(), cli.Format{Now: time.Now()}, newer)
 		golden(t, "eval_status_one", p.stdout.String())
 		p.fresh()
-		printEvaluationList(p.session(), format{now: time.Now()}, []*api.EvaluationView{newer, older})
+		printEvaluationList(p.session(), cli.Format{Now: time.Now()}, []*api.EvaluationView{newer, older})
 		golden(t, "eval_status", p.stdout.String())
 	})
 }
@@ -205,7 +205,7 @@ func TestRemoteTextCannotTouchTheTerminal(t *testing.T) {
 			c.stdout[id] = evil
 			p.cube(0, strings.Fields(line)...)
 			if i := strings.IndexFunc(p.stdout.String(), func(r rune) bool {
-				return r != '\n' && printable(string(r)) != string(r)
+				return r != '\n' && cli.Printable(string(r)) != string(r)
 			}); i >= 0 {
 				t.Errorf("cube %s prints a control character: %q", line, p.stdout.String()[i:])
 			}
@@ -229,7 +229,7 @@ func TestTablesFitTheTerminal(t *testing.T) {
 				t.Errorf("%d columns wide on a terminal of %d: %q", w, p.columns, line)
 			}
 		}
-		p.shows(green+"ready"+endColor, red+"down"+endColor, startBold+"ID")
+		p.shows(cli.Green+"ready"+endColor, cli.Red+"down"+endColor, startBold+"ID")
 		for _, off := range [][]string{{"-no-color"}, nil} {
 			p.stdout = buffer{}
 			if off == nil {

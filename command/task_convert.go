@@ -7,20 +7,22 @@ import (
 
 	"github.com/posener/complete"
 
+	"cube/command/cli"
+	"cube/command/submit"
 	"cube/jobspec/convert"
 )
 
-func newTaskConvert(m *Meta) *command {
-	var o converter
+func newTaskConvert(m *cli.Meta) *cli.Command {
+	var o submit.Converter
 	var asJSON bool
-	return &command{
-		meta: m, name: "task convert", args: "[file]", max: 1, offline: true, readsInput: true,
-		predict: func(*Meta) complete.Predictor {
+	return &cli.Command{
+		Meta: m, Name: "task convert", Args: "[file]", Max: 1, Offline: true, ReadsInput: true,
+		Predict: func(*cli.Meta) complete.Predictor {
 			return complete.PredictOr(complete.PredictFiles("*.y*ml"), complete.PredictFiles("*.hcl"),
 				complete.PredictFiles("*.nomad"))
 		},
-		synopsis: "Convert a Compose project or a Nomad job",
-		description: `
+		Synopsis: "Convert a Compose project or a Nomad job",
+		Description: `
 Converts a Compose project or a Nomad job to a task file. The result is written to standard output, or to the file
 specified by -o. The default is the Compose project in this directory. Use - to read from standard input.
 
@@ -31,26 +33,26 @@ Files ending in .yml or .yaml are read as Compose files, and files ending in .hc
 this, use -from.
 
 Exit codes: 0 if a task file was created, even if some settings were not converted, and 1 otherwise.`,
-		example: `
+		Example: `
 $ cube task convert -o cube.hcl
 $ cube task convert -core-mhz 3200 web.nomad.hcl > web.hcl`,
-		flags: func(f *flag.FlagSet) {
-			f.StringVar(&o.out, "o", "",
+		Flags: func(f *flag.FlagSet) {
+			f.StringVar(&o.Out, "o", "",
 				"Write the result to this `file`. Fails if the file exists, unless -force is set.")
-			f.BoolVar(&o.force, "force", false, "Overwrite the file specified by -o.")
-			f.StringVar(&o.from, "from", "",
+			f.BoolVar(&o.Force, "force", false, "Overwrite the file specified by -o.")
+			f.StringVar(&o.From, "from", "",
 				"Input format: `compose or nomad`. Default: detected from the file extension.")
-			f.IntVar(&o.coreMHz, "core-mhz", convert.DefaultCoreMHz,
+			f.IntVar(&o.CoreMHz, "core-mhz", convert.DefaultCoreMHz,
 				"Clock speed of one core in `MHz`, used to convert Nomad's CPU values.")
-			o.declare(f)
+			o.Declare(f)
 			f.BoolVar(&asJSON, "json", false, "Print the task file and the findings as JSON.")
 		},
-		run: func(ctx context.Context, s *session, args []string) error {
-			o.session = s
-			if o.coreMHz < 1 {
-				return fmt.Errorf("-core-mhz must be positive, got %d", o.coreMHz)
+		Run: func(ctx context.Context, s *cli.Session, args []string) error {
+			o.Session = s
+			if o.CoreMHz < 1 {
+				return fmt.Errorf("-core-mhz must be positive, got %d", o.CoreMHz)
 			}
-			result, err := o.convert(ctx, append(args, ".")[0])
+			result, err := o.Convert(ctx, append(args, ".")[0])
 			if err != nil {
 				return err
 			}
@@ -63,28 +65,28 @@ $ cube task convert -core-mhz 3200 web.nomad.hcl > web.hcl`,
 	}
 }
 
-func printConversion(s *session, o *converter, result *convert.Result) {
-	if o.out == "" {
-		s.print(string(result.HCL))
+func printConversion(s *cli.Session, o *submit.Converter, result *convert.Result) {
+	if o.Out == "" {
+		s.Print(string(result.HCL))
 	}
 	for _, f := range result.Findings {
-		fmt.Fprintln(s.Stderr, printable(f.String()))
+		fmt.Fprintln(s.Stderr, cli.Printable(f.String()))
 	}
-	if o.out != "" {
+	if o.Out != "" {
 		fmt.Fprintf(s.Stdout, "Created %s with %s to review. To preview the changes, run: cube task plan%s %s\n",
-			printable(o.out), countOf(len(result.Findings), "finding"), printable(o.allowFlags(result)),
-			printable(o.out))
+			cli.Printable(o.Out), cli.CountOf(len(result.Findings), "finding"), cli.Printable(o.AllowFlags(result)),
+			cli.Printable(o.Out))
 	}
 }
 
-func printConversionJSON(s *session, result *convert.Result) error {
-	text, err := writeJSON(struct {
+func printConversionJSON(s *cli.Session, result *convert.Result) error {
+	text, err := cli.WriteJSON(struct {
 		HCL      string
 		Findings []convert.Finding
 	}{string(result.HCL), append([]convert.Finding{}, result.Findings...)}, "    ")
 	if err != nil {
-		return failed(err, "writing JSON")
+		return cli.Failed(err, "writing JSON")
 	}
-	s.print(text + "\n")
+	s.Print(text + "\n")
 	return nil
 }

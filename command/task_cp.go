@@ -14,20 +14,22 @@ import (
 
 	"cube/api"
 	"cube/api/attach"
+	"cube/command/cli"
 	"cube/command/project"
+	"cube/command/submit"
 	"cube/internal/lib/filecopy"
 )
 
 // copyProgressInterval keeps short copies silent.
 const copyProgressInterval = 3 * time.Second
 
-func newTaskCp(m *Meta) *command {
-	var read readFlags
+func newTaskCp(m *cli.Meta) *cli.Command {
+	var read cli.ReadFlags
 	c := fileCopy{slot: -1}
-	return &command{
-		meta: m, name: "task cp", args: "<source> <destination>", min: 2, max: 2, namespaced: true,
-		synopsis: "Copy files to or from an instance",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "task cp", Args: "<source> <destination>", Min: 2, Max: 2, Namespaced: true,
+		Synopsis: "Copy files to or from an instance",
+		Description: `
 Copies a file or a directory between this machine and a running instance, including its volumes. Write the instance's
 side as <name>:<path>. If the destination is a directory, the copy goes into it. To copy only a directory's contents,
 end the source with "/.". Existing files are replaced. Devices, sockets and pipes are left out.
@@ -35,40 +37,40 @@ end the source with "/.". Existing files are replaced. Devices, sockets and pipe
 A file that you replace in a container keeps its owner. New files belong to the program's user or, if that is root, to
 the owner of their directory. Unless they are in a volume, they are lost when the instance restarts.
 
-You need the same permission as for 'cube task exec'. The audit log records the path.` + inProjectHelp,
-		example: `
+You need the same permission as for 'cube task exec'. The audit log records the path.` + submit.InProjectHelp,
+		Example: `
 $ cube task cp web:/data/report.csv .
 $ cube task cp ./uploads shop/web:/data`,
-		flags: func(f *flag.FlagSet) {
-			read.declareData(f)
-			f.Var((*slotFlag)(&c.slot), "instance", "Use the instance with this `number`.")
+		Flags: func(f *flag.FlagSet) {
+			read.DeclareData(f)
+			f.Var((*cli.SlotFlag)(&c.slot), "instance", "Use the instance with this `number`.")
 			f.StringVar(&c.part, "part", "", "Use the sidecar or hook with this `name` instead of the main container.")
 		},
-		run: func(ctx context.Context, s *session, args []string) error {
-			if err := read.check(); err != nil {
+		Run: func(ctx context.Context, s *cli.Session, args []string) error {
+			if err := read.Check(); err != nil {
 				return err
 			}
 			if err := c.parse(args[0], args[1]); err != nil {
 				return err
 			}
-			cluster, err := s.cluster()
+			cluster, err := s.Cluster()
 			if err != nil {
 				return err
 			}
-			t, err := findTarget(ctx, s, cluster, c.name, preferTask)
+			t, err := submit.FindTarget(ctx, s, cluster, c.name, submit.PreferTask)
 			if err != nil {
 				return err
 			}
-			a, err := instanceFor(ctx, s, cluster, t.name, c.slot, "")
+			a, err := instanceFor(ctx, s, cluster, t.Name, c.slot, "")
 			if err == nil {
 				err = c.run(ctx, cluster, a, &copyProgress{s: s, shown: s.Now()})
 			}
 			if err != nil {
-				return failed(err, "copying %q", args[0])
+				return cli.Failed(err, "copying %q", args[0])
 			}
-			printed, err := read.emit(s, struct{ Instance, Source, Destination string }{a.Name, args[0], args[1]})
+			printed, err := read.Emit(s, struct{ Instance, Source, Destination string }{a.Name, args[0], args[1]})
 			if !printed {
-				fmt.Fprintf(s.Stdout, "Copied %s to %s\n", printable(args[0]), printable(args[1]))
+				fmt.Fprintf(s.Stdout, "Copied %s to %s\n", cli.Printable(args[0]), cli.Printable(args[1]))
 			}
 			return err
 		},
@@ -120,7 +122,7 @@ func (c *fileCopy) run(ctx context.Context, cluster api.Cluster, a *api.Allocati
 	if c.In {
 		f, err := project.OpenNamed(c.local)
 		if err != nil {
-			return plainPathError(err)
+			return cli.PlainPathError(err)
 		}
 		defer f.Close()
 		remote.Stdin, remote.Stdout = r, io.Discard
@@ -178,7 +180,7 @@ func (w headWriter) Write(p []byte) (int, error) {
 
 // copyProgress counts the bytes that are written to it, and prints the sum now and then.
 type copyProgress struct {
-	s     *session
+	s     *cli.Session
 	bytes int64
 	shown time.Time
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/command/cli"
 )
 
 func TestRunADirectory(t *testing.T) {
@@ -41,7 +42,7 @@ func TestRunADirectory(t *testing.T) {
 		u.refuses(1, map[string]string{"run -var m=1 " + d.dir: `declares the variable "m"`})
 		u.types(0, "run", "-var", "n=1", d.dir)
 		u.types(0, "task", "restart", "db")
-		u.types(exitUnchanged, "task", "plan", d.dir)
+		u.types(cli.ExitUnchanged, "task", "plan", d.dir)
 
 		d.write("db.hcl", task("renamed", data))
 		u.types(1, "run", "-prune", d.dir)
@@ -49,10 +50,10 @@ func TestRunADirectory(t *testing.T) {
 		d.sh("rm db.hcl")
 		u.types(0, "run", d.dir)
 		u.complains(`"db" is no longer in any file`)
-		u.types(exitNotPlaced, "run", "-prune", "-var", "n=500", d.dir)
+		u.types(cli.ExitNotPlaced, "run", "-prune", "-var", "n=500", d.dir)
 		u.types(0, "run", "-prune", "-set", "another", d.dir)
 		running(" db other web")
-		u.types(exitChanges, "task", "plan", d.dir)
+		u.types(cli.ExitChanges, "task", "plan", d.dir)
 		u.shows(`- job "db"`)
 		u.follows("this plan:\n\n   ")
 		running(" other web")

@@ -11,6 +11,8 @@ import (
 
 	"cube/api"
 	"cube/api/attach"
+	"cube/command/cli"
+	"cube/command/submit"
 )
 
 // exitExec is the exit code used by `cube task exec` when Cube itself fails. When accompanied by an error message, 126
@@ -28,17 +30,18 @@ type execFlags struct {
 	memory           int64
 	instance         int
 	dir, part, user  string
-	env              keyValues
+	env              cli.KeyValues
 }
 
-func newTaskExec(m *Meta) *command {
-	o := execFlags{env: keyValues{}}
-	return &command{
-		meta: m, name: "task exec", args: "<name> -- <command> [<argument> ...]", min: 1, max: -1, predict: predictJobs,
-		errorCode: exitExec, readsInput: true,
-		jobArg:   true,
-		synopsis: "Run a command in an instance",
-		description: `
+func newTaskExec(m *cli.Meta) *cli.Command {
+	o := execFlags{env: cli.KeyValues{}}
+	return &cli.Command{
+		Meta: m, Name: "task exec", Args: "<name> -- <command> [<argument> ...]", Min: 1, Max: -1,
+		Predict:   cli.PredictJobs,
+		ErrorCode: exitExec, ReadsInput: true,
+		JobArg:   true,
+		Synopsis: "Run a command in an instance",
+		Description: `
 Runs a command in a running instance, with the instance's environment, working directory and user. Cube's options go
 before the command. The command is executed directly, not through a shell.
 
@@ -57,16 +60,16 @@ service's own. That of a task file takes the place of the entrypoint.
 
 Exits with the command's exit code. If Cube itself reports an error, the exit code is 126 if the command could not be
 started, 127 if it was not found, and 125 otherwise. The command is terminated if the instance stops or the connection
-is lost. The audit log records who ran which program.` + inProjectHelp +
+is lost. The audit log records who ran which program.` + submit.InProjectHelp +
 			" The command then gets your input and your terminal, as under Compose.",
-		example: `
+		Example: `
 $ cube task exec -it web -- sh
 $ cube task exec web -instance 2 -- cat /etc/hosts
 $ cube task exec web -part proxy -- sh
 $ cube task exec -it -user postgres db -- psql
 $ cube task exec -fresh shop/web -- python manage.py shell
 $ cube task exec -i shop/db -- psql < dump.sql`,
-		flags: func(f *flag.FlagSet) {
+		Flags: func(f *flag.FlagSet) {
 			f.BoolVar(&o.stdin, "i", false, "Pass standard input to the command.")
 			f.BoolVar(&o.tty, "t", false, "Allocate a terminal for the command.")
 			f.BoolVar(&o.both, "it", false, "Short for -i -t.")
@@ -76,7 +79,7 @@ $ cube task exec -i shop/db -- psql < dump.sql`,
 			f.StringVar(&o.entrypoint, "entrypoint", "", "With -fresh, pass the command to this `program` instead of the entrypoint.")
 			f.Var((*memoryFlag)(&o.memory), "memory", "With -fresh, limit the container's memory to this `size`.")
 			o.instance = -1
-			f.Var((*slotFlag)(&o.instance), "instance", "Run the command in the instance with this `number`.")
+			f.Var((*cli.SlotFlag)(&o.instance), "instance", "Run the command in the instance with this `number`.")
 			f.StringVar(&o.part, "part", "",
 				"Run the command in the sidecar or hook with this `name` instead of the main container.")
 			f.StringVar(&o.dir, "dir", "", "Run the command in this `directory`.")
@@ -87,7 +90,7 @@ $ cube task exec -i shop/db -- psql < dump.sql`,
 			f.StringVar(&o.user, "u", "", "Short for -user, with the `user`.")
 			f.Var(o.env, "e", "Short for -env, with `name=value`.")
 		},
-		run: func(ctx context.Context, s *session, args []string) error {
+		Run: func(ctx context.Context, s *cli.Session, args []string) error {
 			command := args[1:]
 			if o.entrypoint != "" {
 				command = append([]string{o.entrypoint}, command...)
@@ -95,27 +98,27 @@ $ cube task exec -i shop/db -- psql < dump.sql`,
 			if err := o.check(command); err != nil {
 				return err
 			}
-			cluster, err := s.cluster()
+			cluster, err := s.Cluster()
 			if err != nil {
 				return err
 			}
-			t, err := findTarget(ctx, s, cluster, s.typedName, preferTask)
+			t, err := submit.FindTarget(ctx, s, cluster, s.TypedName, submit.PreferTask)
 			if err != nil {
 				return err
 			}
 			a, err := execTarget(ctx, s, cluster, t, &o, command)
 			if err != nil {
-				return failed(err, "running a command in %q", t.name)
+				return cli.Failed(err, "running a command in %q", t.Name)
 			}
 			code, err := execInInstance(ctx, s, cluster, a, &o, command)
 			if err != nil {
-				s.report(failed(err, "running %s in %s", append(command, "the command")[0], a.Name))
+				s.Report(cli.Failed(err, "running %s in %s", append(command, "the command")[0], a.Name))
 				if code == 126 || code == 127 {
-					return exitCode(code)
+					return cli.ExitCode(code)
 				}
-				return exitCode(exitExec)
+				return cli.ExitCode(exitExec)
 			}
-			return exitCode(code)
+			return cli.ExitCode(code)
 		},
 	}
 }
@@ -136,25 +139,25 @@ func (o *execFlags) check(command []string) error {
 }
 
 // execTarget returns the allocation to run the command in. It also sets the flags that others imply.
-func execTarget(ctx context.Context, s *session, cluster api.Cluster, t target, o *execFlags,
+func execTarget(ctx context.Context, s *cli.Session, cluster api.Cluster, t submit.Target, o *execFlags,
 	command []string) (*api.Allocation, error) {
-	_, typed := terminalOf(s.Stdin)
-	interactive := o.fresh || (t.local && !o.stdin && !o.tty)
+	_, typed := cli.TerminalOf(s.Stdin)
+	interactive := o.fresh || (t.Local && !o.stdin && !o.tty)
 	o.stdin = o.stdin || o.both || o.noTTY || interactive
 	// A terminal would garble output that goes to a file.
-	o.tty = o.tty || o.both || (interactive && !o.noTTY && typed && s.isTerminal())
+	o.tty = o.tty || o.both || (interactive && !o.noTTY && typed && s.IsTerminal())
 	switch {
 	case !o.fresh:
-		return instanceFor(ctx, s, cluster, t.name, o.instance, ". To run the command in a new container, add -fresh")
+		return instanceFor(ctx, s, cluster, t.Name, o.instance, ". To run the command in a new container, add -fresh")
 	case o.tty && !typed: // Find out before an instance is stopped.
 		return nil, errNoTerminal()
 	}
 	return freshTarget(ctx, s, cluster, t, o, command)
 }
 
-func freshTarget(ctx context.Context, s *session, cluster api.Cluster, t target, o *execFlags,
+func freshTarget(ctx context.Context, s *cli.Session, cluster api.Cluster, t submit.Target, o *execFlags,
 	command []string) (*api.Allocation, error) {
-	job, task := splitName(t.name)
+	job, task := cli.SplitName(t.Name)
 	status, _, err := cluster.Job(ctx, job, api.Query{})
 	if err != nil {
 		return nil, err
@@ -167,18 +170,18 @@ func freshTarget(ctx context.Context, s *session, cluster api.Cluster, t target,
 	if err == nil && len(command) == 0 && !o.write && own.Count > 0 && len(own.WrittenHostPaths()) > 0 {
 		return nil, errors.New("the service's program would run twice on the same files: name a command, or add -write")
 	}
-	return openConsole(ctx, s, cluster, t.name, o)
+	return openConsole(ctx, s, cluster, t.Name, o)
 }
 
 // execInInstance runs the command and connects its streams. It restores the terminal before it returns.
-func execInInstance(ctx context.Context, s *session, cluster api.Cluster, a *api.Allocation, o *execFlags,
+func execInInstance(ctx context.Context, s *cli.Session, cluster api.Cluster, a *api.Allocation, o *execFlags,
 	args []string) (code int, err error) {
 	r := api.ExecRequest{Command: args, Env: o.env, WorkDir: o.dir, Part: o.part, Stdin: o.stdin, TTY: o.tty,
 		Fresh: o.fresh, AsArgs: o.asArgs, User: o.user}
-	p := &attach.Client{Stdout: unguarded(s.Stdout), Stderr: unguarded(s.Stderr)}
+	p := &attach.Client{Stdout: cli.Unguarded(s.Stdout), Stderr: cli.Unguarded(s.Stderr)}
 	if !o.tty { // With -t, the remote command is allowed to control the terminal.
-		_, stderrIsTerminal := terminalOf(p.Stderr)
-		stdout, stderr := escapeIf(s.isTerminal(), p.Stdout), escapeIf(stderrIsTerminal, p.Stderr)
+		_, stderrIsTerminal := cli.TerminalOf(p.Stderr)
+		stdout, stderr := cli.EscapeIf(s.IsTerminal(), p.Stdout), cli.EscapeIf(stderrIsTerminal, p.Stderr)
 		defer stdout.Close()
 		defer stderr.Close()
 		p.Stdout, p.Stderr = stdout, stderr
@@ -186,7 +189,7 @@ func execInInstance(ctx context.Context, s *session, cluster api.Cluster, a *api
 	if o.stdin {
 		p.Stdin = s.Stdin
 	}
-	stdin, isTTY := terminalOf(s.Stdin)
+	stdin, isTTY := cli.TerminalOf(s.Stdin)
 	if o.tty && !isTTY {
 		return -1, errNoTerminal()
 	}
@@ -223,7 +226,7 @@ func errNoTerminal() error {
 }
 
 func sizeOf(terminal *os.File) api.WindowSize {
-	columns, rows, err := term.GetSize(int(screenOf(terminal).Fd()))
+	columns, rows, err := term.GetSize(int(cli.ScreenOf(terminal).Fd()))
 	if err != nil {
 		return api.WindowSize{}
 	}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/command/cli"
+	"cube/command/show"
 )
 
 // placementWait is how long a console waits for room. It waits for the scheduler for as long as that takes.
@@ -15,16 +17,16 @@ const placementWait = 5 * time.Second
 
 // openConsole prepares a fresh container for 'cube task exec -fresh' and returns its allocation. The container starts
 // when the command is sent.
-func openConsole(ctx context.Context, s *session, cluster api.Cluster, name string,
+func openConsole(ctx context.Context, s *cli.Session, cluster api.Cluster, name string,
 	o *execFlags) (*api.Allocation, error) {
 	if o.part != "" {
 		return nil, api.Errorf(api.CodeInvalid, "-part cannot be used with -fresh, which starts no sidecars or hooks")
 	}
-	job, task := splitName(name)
+	job, task := cli.SplitName(name)
 	r := api.ConsoleRequest{Task: task, Instance: max(o.instance, 0), Memory: o.memory, Write: o.write}
 	ctx, stop := s.Interrupt(ctx)
 	defer stop()
-	opened, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Registered, error) {
+	opened, err := cli.Write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Registered, error) {
 		return cluster.OpenConsole(ctx, job, r, w)
 	})
 	if err != nil {
@@ -33,9 +35,9 @@ func openConsole(ctx context.Context, s *session, cluster api.Cluster, name stri
 	a, err := awaitConsole(ctx, s, cluster, opened.Jobs[0].Name)
 	if err != nil {
 		// The job would expire by itself, but an instance may be waiting for its volumes.
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), writeTimeout)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.WriteTimeout)
 		defer cancel()
-		_, _ = write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.EvaluationView, error) {
+		_, _ = cli.Write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.EvaluationView, error) {
 			return cluster.StopJob(ctx, opened.Jobs[0].Name, api.StopRequest{}, w)
 		})
 	}
@@ -43,10 +45,10 @@ func openConsole(ctx context.Context, s *session, cluster api.Cluster, name stri
 }
 
 // awaitConsole waits until the one-off job of a console has been placed.
-func awaitConsole(ctx context.Context, s *session, cluster api.Cluster, name string) (*api.Allocation, error) {
+func awaitConsole(ctx context.Context, s *cli.Session, cluster api.Cluster, name string) (*api.Allocation, error) {
 	var meta api.ReadMeta
 	read := func(job string, q api.Query) (*api.JobStatus, error) {
-		return retry(ctx, s, serversAway, func() (status *api.JobStatus, err error) {
+		return cli.Retry(ctx, s, cli.ServersAway, func() (status *api.JobStatus, err error) {
 			status, meta, err = cluster.Job(ctx, job, q)
 			return status, err
 		})
@@ -68,7 +70,7 @@ func awaitConsole(ctx context.Context, s *session, cluster api.Cluster, name str
 		}
 		if e := status.Evaluation; e != nil && e.Status != api.EvalPending && !s.Now().Before(giveUp) {
 			return nil, api.Errorf(api.CodeConflict, "no node can run the container: %s",
-				explainInOneLine(e.Explanations))
+				show.ExplanationLine(e.Explanations))
 		}
 		status, err = read(name, api.Query{Index: index, Wait: time.Second})
 		if err != nil {
@@ -88,14 +90,14 @@ func writerIsStopping(ctx context.Context, cluster api.Cluster, console *api.Job
 }
 
 // explainConsole says how a console differs from the task's instances, and what it means for single-writer volumes.
-func explainConsole(s *session, console, parent *api.Job) {
+func explainConsole(s *cli.Session, console, parent *api.Job) {
 	o, task := console.OneOff, console.Tasks[0].Name
 	if parent.HeldBy(task) != "" {
 		fmt.Fprintf(s.Stderr, "Using version %d (image %s), whose release step has not succeeded\n", o.Version,
-			printable(api.ShortImage(console.Tasks[0].Image)))
+			cli.Printable(api.ShortImage(console.Tasks[0].Image)))
 	}
-	instance := printable(api.InstanceName(parent.Name, task, o.Slot))
-	volumes := printable(strings.Join(o.ReadOnly, ", "))
+	instance := cli.Printable(api.InstanceName(parent.Name, task, o.Slot))
+	volumes := cli.Printable(strings.Join(o.ReadOnly, ", "))
 	switch {
 	case o.Exclusive && parent.Launches():
 		fmt.Fprintln(s.Stderr, "New runs wait while the command can write to the job's volumes")

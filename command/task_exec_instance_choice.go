@@ -9,12 +9,13 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/command/cli"
 )
 
 // instanceFor selects the instance to run the command in. hint ends the error if it is not running.
-func instanceFor(ctx context.Context, s *session, cluster api.Cluster, name string,
+func instanceFor(ctx context.Context, s *cli.Session, cluster api.Cluster, name string,
 	instance int, hint string) (*api.Allocation, error) {
-	job, task := splitName(name)
+	job, task := cli.SplitName(name)
 	status, _, err := cluster.Job(ctx, job, api.Query{})
 	if err == nil {
 		status, err = status.OnlyTask(task)
@@ -46,11 +47,11 @@ func instanceFor(ctx context.Context, s *session, cluster api.Cluster, name stri
 	})
 	if instance < 0 {
 		if len(running) == 0 {
-			return nil, api.Errorf(api.CodeConflict, "no instances are running. To see why, run 'cube task status %s'%s", s.hintName(name), hint)
+			return nil, api.Errorf(api.CodeConflict, "no instances are running. To see why, run 'cube task status %s'%s", s.HintName(name), hint)
 		}
 		if n := len(running); n > 1 {
-			fmt.Fprintf(s.Stderr, "Using %s on %s (%d instances are running)\n", printable(running[0].Name),
-				printable(running[0].NodeName), n)
+			fmt.Fprintf(s.Stderr, "Using %s on %s (%d instances are running)\n", cli.Printable(running[0].Name),
+				cli.Printable(running[0].NodeName), n)
 		}
 		return running[0], nil
 	}

@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"cube/api"
+	"cube/command/cli"
 )
 
 // maxSignals is the number of interrupts after which `cube task exec` exits without waiting for the remote command.
@@ -28,8 +29,8 @@ func relaySignals(parent context.Context, terminal *os.File, tty bool) (ctx cont
 	ctx, cancel := context.WithCancel(parent)
 	p = &signalRelay{signals: make(chan syscall.Signal, maxSignals), sizes: make(chan api.WindowSize, 1)}
 	got := make(chan os.Signal, 16)
-	signal.Notify(got, forwardedSignals()...)
-	resized := resizeEvents(ctx)
+	signal.Notify(got, cli.ForwardedSignals()...)
+	resized := cli.ResizeEvents(ctx)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)

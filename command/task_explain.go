@@ -10,42 +10,44 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
+	"cube/command/cli"
+	"cube/command/show"
 )
 
 // maxListedNodes is the maximum number of nodes to list individually. Above this limit, nodes are grouped by the
 // reasons they were filtered out.
 const maxListedNodes = 12
 
-func newTaskExplain(m *Meta) *command {
-	var read readFlags
+func newTaskExplain(m *cli.Meta) *cli.Command {
+	var read cli.ReadFlags
 	var node, evaluation string
 	var evaluations bool
-	return &command{
-		meta: m, name: "task explain", args: "[name]", max: 1, predict: predictJobs,
-		jobArg:   true,
-		synopsis: "Explain where instances can and cannot run",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "task explain", Args: "[name]", Max: 1, Predict: cli.PredictJobs,
+		JobArg:   true,
+		Synopsis: "Explain where instances can and cannot run",
+		Description: `
 Lists and scores the nodes that can run another instance of each task, and explains why the rest were filtered out.
 If no node qualifies, shows what the closest match is missing. Also shows why each existing instance was
 placed. If there are many nodes, they are grouped by reason. To check one node in detail, use -node.
 
 Scores reflect the current state of the cluster, not its state at placement time. For that, see the evaluations: the
 scheduler records one whenever a change affects a job. A blocked evaluation waits until there is enough capacity.`,
-		example: `
+		Example: `
 $ cube task explain web
 $ cube task explain -node n2 web
 $ cube task explain -evals web
 $ cube task explain -eval 6265b573`,
-		flags: func(f *flag.FlagSet) {
-			read.declareData(f)
-			f.BoolVar(&read.verbose, "verbose", false, "Show full IDs and exact times, and list every node.")
+		Flags: func(f *flag.FlagSet) {
+			read.DeclareData(f)
+			f.BoolVar(&read.Verbose, "verbose", false, "Show full IDs and exact times, and list every node.")
 			f.StringVar(&node, "node", "", "Show the result of each filter for this `node` (name or ID prefix).")
 			f.BoolVar(&evaluations, "evals", false, "List the evaluations of the job, or of all jobs, newest first.")
 			f.StringVar(&evaluation, "eval", "",
 				"Instead of a job, show the cause and the result of the evaluation with this `ID` or ID prefix.")
-			f.BoolVar(&read.stale, "stale", false, "With -eval or -evals, allow any server to answer.")
+			f.BoolVar(&read.Stale, "stale", false, "With -eval or -evals, allow any server to answer.")
 		},
-		run: func(ctx context.Context, s *session, args []string) error {
+		Run: func(ctx context.Context, s *cli.Session, args []string) error {
 			switch {
 			case evaluation != "" && (len(args) > 0 || evaluations || node != ""):
 				return errors.New("-eval cannot be combined with a name, -evals or -node")
@@ -57,7 +59,7 @@ $ cube task explain -eval 6265b573`,
 				return listEvaluations(ctx, s, &read, args)
 			case len(args) == 0:
 				return errors.New("missing argument: this command requires <name>, -evals or -eval")
-			case read.stale:
+			case read.Stale:
 				return errors.New("-stale requires -evals or -eval")
 			}
 			return explainJob(ctx, s, &read, args[0], node)
@@ -65,29 +67,29 @@ $ cube task explain -eval 6265b573`,
 	}
 }
 
-func explainJob(ctx context.Context, s *session, read *readFlags, name, node string) error {
-	if err := read.check(); err != nil {
+func explainJob(ctx context.Context, s *cli.Session, read *cli.ReadFlags, name, node string) error {
+	if err := read.Check(); err != nil {
 		return err
 	}
-	cluster, err := s.cluster()
+	cluster, err := s.Cluster()
 	if err != nil {
 		return err
 	}
-	job, task := splitName(name)
+	job, task := cli.SplitName(name)
 	d, err := cluster.ExplainJob(ctx, job)
 	if err == nil && node != "" {
-		node, err = resolveNode(ctx, cluster, node)
+		node, err = cli.ResolveNode(ctx, cluster, node)
 	}
 	if err == nil {
 		err = selectTaskAndNode(d, task, node)
 	}
 	if err != nil {
-		return failed(err, "explaining %q", name)
+		return cli.Failed(err, "explaining %q", name)
 	}
-	if done, err := read.emit(s, d); done {
+	if done, err := read.Emit(s, d); done {
 		return err
 	}
-	printDiagnosis(s, read.format(s), d, node != "")
+	printDiagnosis(s, read.Format(s), d, node != "")
 	return nil
 }
 
@@ -139,51 +141,51 @@ func statusPhrase(status string) string {
 	return "is " + status
 }
 
-func printDiagnosis(s *session, f format, d *api.JobDiagnosis, oneNode bool) {
-	instances := runningOf(&d.Summary) + " instances running"
+func printDiagnosis(s *cli.Session, f cli.Format, d *api.JobDiagnosis, oneNode bool) {
+	instances := show.RunningOf(&d.Summary) + " instances running"
 	if d.Summary.Type.Completes() && d.Summary.Desired > 1 && d.Summary.Counts.Complete > 0 {
-		instances = arrayProgress(&d.Summary)
+		instances = show.ArrayProgress(&d.Summary)
 	}
-	s.print(printable(fmt.Sprintf("Job %q version %d %s: %s", d.Job, d.Summary.Version,
+	s.Print(cli.Printable(fmt.Sprintf("Job %q version %d %s: %s", d.Job, d.Summary.Version,
 		statusPhrase(d.Summary.Status), instances)) + "\n")
 	if d.MadeBy != "" || d.MadeFrom != "" {
-		submitted := fmt.Sprintf("Version %d was submitted %s", d.Summary.Version, f.ago(d.MadeAt))
-		s.print(printable(submitted+createdBy(d)) + "\n")
+		submitted := fmt.Sprintf("Version %d was submitted %s", d.Summary.Version, f.Ago(d.MadeAt))
+		s.Print(cli.Printable(submitted+createdBy(d)) + "\n")
 	}
 	if r := d.Deployment; r != nil && r.Status != api.DeploymentSuccessful && !d.Summary.Stopped {
-		s.print(printable("Deployment "+deploymentText(r)) + "\n")
+		s.Print(cli.Printable("Deployment "+deploymentText(r)) + "\n")
 	}
 	for _, line := range evaluationLines(f, d) {
-		s.print(printable(line) + "\n")
+		s.Print(cli.Printable(line) + "\n")
 	}
 	for _, warning := range d.Warnings {
-		s.print(printable("Warning: "+warning.Line()) + "\n")
+		s.Print(cli.Printable("Warning: "+warning.Line()) + "\n")
 	}
 	if d.Summary.Stopped {
-		s.print("The job is stopped\n")
+		s.Print("The job is stopped\n")
 		return
 	}
 	for i := range d.Tasks {
 		t := &d.Tasks[i]
-		s.section(printable(diagnosisTitle(t)))
+		s.Section(cli.Printable(diagnosisTitle(t)))
 		switch {
 		case len(t.Nodes) == 0:
-			s.print("The cluster has no nodes\n")
+			s.Print("The cluster has no nodes\n")
 		case oneNode:
 			printNodeFilters(s, t)
-		case len(t.Nodes) > maxListedNodes && !f.verbose:
+		case len(t.Nodes) > maxListedNodes && !f.Verbose:
 			printNodeGroups(s, t)
 		default:
 			printCandidates(s, f, t)
 		}
 		if limit := t.Limit; limit != "" && !oneNode {
-			s.print(printable(limit) + "\n")
+			s.Print(cli.Printable(limit) + "\n")
 		}
 		if closest := wording.ClosestMatch(t); closest != "" {
-			s.print(printable(closest) + "\n")
+			s.Print(cli.Printable(closest) + "\n")
 		}
 		if t.Advice != "" {
-			s.print(printable("Note: "+t.Advice) + "\n")
+			s.Print(cli.Printable("Note: "+t.Advice) + "\n")
 		}
 		printReasons(s, f, t)
 	}
@@ -214,7 +216,7 @@ func createdBy(d *api.JobDiagnosis) (text string) {
 }
 
 // evaluationLines describes the last evaluation and when failed instances will be rescheduled, relative to now.
-func evaluationLines(f format, d *api.JobDiagnosis) (lines []string) {
+func evaluationLines(f cli.Format, d *api.JobDiagnosis) (lines []string) {
 	e := d.Evaluation
 	if e == nil {
 		return nil
@@ -225,11 +227,11 @@ func evaluationLines(f format, d *api.JobDiagnosis) (lines []string) {
 		if retry == nil || d.Summary.Stopped {
 			continue
 		}
-		lines = append(lines, wording.Retry(retry, f.now))
+		lines = append(lines, wording.Retry(retry, f.Now))
 	}
 	if message != "" {
 		lines = append(
-			[]string{fmt.Sprintf("Last evaluation, %s (%s): %s", f.ago(e.ModifiedAt), wording.Cause(e.Cause), message)},
+			[]string{fmt.Sprintf("Last evaluation, %s (%s): %s", f.Ago(e.ModifiedAt), wording.Cause(e.Cause), message)},
 			lines...)
 	}
 	return lines
@@ -237,7 +239,7 @@ func evaluationLines(f format, d *api.JobDiagnosis) (lines []string) {
 
 func diagnosisTitle(t *api.TaskDiagnosis) string {
 	if t.Algorithm == "" {
-		return fmt.Sprintf("Nodes for %s (runs on %s)", t.Task, countOf(t.Wanted, "node"))
+		return fmt.Sprintf("Nodes for %s (runs on %s)", t.Task, cli.CountOf(t.Wanted, "node"))
 	}
 	return fmt.Sprintf("Nodes for another instance of %s (%s)", t.Task, t.Algorithm)
 }
@@ -258,89 +260,89 @@ func scoreText(n *api.NodeDiagnosis, everyNode bool) string {
 func fitLine(n *api.NodeDiagnosis, algorithm string) string {
 	text := n.Name + ": " + wording.Fit(n, algorithm)
 	if algorithm != "" {
-		text += fmt.Sprintf(", score %.3f, %s running", n.Score.Total, countOf(n.Instances, "instance"))
+		text += fmt.Sprintf(", score %.3f, %s running", n.Score.Total, cli.CountOf(n.Instances, "instance"))
 	}
 	return text
 }
 
 // printCandidates lists all nodes from best to worst, with one line per failed filter.
-func printCandidates(s *session, f format, t *api.TaskDiagnosis) {
+func printCandidates(s *cli.Session, f cli.Format, t *api.TaskDiagnosis) {
 	every := t.Algorithm == ""
-	table := newTable("Node", "Instances", "Score", "Reason")
+	table := cli.NewTable("Node", "Instances", "Score", "Reason")
 	if every {
-		table = newTable("Node", "Instances", "Fits", "Reason")
+		table = cli.NewTable("Node", "Instances", "Fits", "Reason")
 	}
 	for _, n := range t.BestFirst() {
-		why := wording.Candidate(&n, t.Algorithm, f.now).Reasons
-		table.add(n.Name, fmt.Sprint(n.Instances), scoreText(&n, every), why[0])
+		why := wording.Candidate(&n, t.Algorithm, f.Now).Reasons
+		table.Add(n.Name, fmt.Sprint(n.Instances), scoreText(&n, every), why[0])
 		for _, more := range why[1:] {
-			table.rows = append(table.rows, []string{"", "", "", printable(more)})
+			table.Rows = append(table.Rows, []string{"", "", "", cli.Printable(more)})
 		}
 	}
-	s.printTable(f, table)
+	s.PrintTable(f, table)
 }
 
 // printNodeGroups lists the best nodes and groups the others by the filters that rule them out.
-func printNodeGroups(s *session, t *api.TaskDiagnosis) {
+func printNodeGroups(s *cli.Session, t *api.TaskDiagnosis) {
 	const best = 5
 	nodes, fit := t.BestFirst(), 0
 	for ; fit < len(nodes) && nodes[fit].Score != nil; fit++ {
 		if fit < best {
-			s.print(printable(fitLine(&nodes[fit], t.Algorithm)) + "\n")
+			s.Print(cli.Printable(fitLine(&nodes[fit], t.Algorithm)) + "\n")
 		}
 	}
 	if fit > best {
-		s.print(fmt.Sprintf("and %s\n", countOf(fit-best, "more node")))
+		s.Print(fmt.Sprintf("and %s\n", cli.CountOf(fit-best, "more node")))
 	}
 	for _, g := range wording.NodeGroups(nodes) {
 		names := strings.Join(g.Examples, ", ")
 		if g.Nodes > len(g.Examples) {
 			names += ", ..."
 		}
-		line := fmt.Sprintf("%s ruled out (%s): %s", countOf(g.Nodes, "node"), names, strings.Join(g.Reasons, "; "))
-		s.print(printable(line) + "\n")
+		line := fmt.Sprintf("%s ruled out (%s): %s", cli.CountOf(g.Nodes, "node"), names, strings.Join(g.Reasons, "; "))
+		s.Print(cli.Printable(line) + "\n")
 	}
 }
 
 // printNodeFilters prints the result of each filter for a single node.
-func printNodeFilters(s *session, t *api.TaskDiagnosis) {
+func printNodeFilters(s *cli.Session, t *api.TaskDiagnosis) {
 	n := &t.Nodes[0]
-	table := newTable("Filter", "Passed", "Requested", "Found")
-	table.colorColumn(1, func(word string) string {
+	table := cli.NewTable("Filter", "Passed", "Requested", "Found")
+	table.ColorColumn(1, func(word string) string {
 		if word == "no" {
-			return s.style.paint(red, word)
+			return s.Style.Paint(cli.Red, word)
 		}
-		return s.style.paint(green, word)
+		return s.Style.Paint(cli.Green, word)
 	})
 	for _, filter := range t.Filters {
 		name := wording.Filter(filter)
 		at := slices.IndexFunc(n.Failures, func(f api.FilterFailure) bool { return f.Filter == filter })
 		if at < 0 {
-			table.add(name, "yes")
+			table.Add(name, "yes")
 			continue
 		}
-		table.add(name, "no", wording.Wanted(&n.Failures[at].FilterResult), wording.Seen(&n.Failures[at].FilterResult))
+		table.Add(name, "no", wording.Wanted(&n.Failures[at].FilterResult), wording.Seen(&n.Failures[at].FilterResult))
 	}
-	s.print(table.render(s.style, s.width()))
+	s.Print(table.Render(s.Style, s.Width()))
 	if n.Score != nil {
-		s.print(printable(fitLine(n, t.Algorithm)) + "\n")
+		s.Print(cli.Printable(fitLine(n, t.Algorithm)) + "\n")
 	}
 }
 
 // printReasons lists the instances and why each was placed.
-func printReasons(s *session, f format, t *api.TaskDiagnosis) {
+func printReasons(s *cli.Session, f cli.Format, t *api.TaskDiagnosis) {
 	if len(t.Instances) == 0 {
 		return
 	}
-	s.section(printable("Instances of " + t.Task))
-	table := newTable("Instance", "ID", "Node", "Version", "Status", "Placed", "Evaluation", "Reason")
-	table.colorColumn(4, s.style.state)
+	s.Section(cli.Printable("Instances of " + t.Task))
+	table := cli.NewTable("Instance", "ID", "Node", "Version", "Status", "Placed", "Evaluation", "Reason")
+	table.ColorColumn(4, s.Style.State)
 	for _, r := range t.Instances {
-		table.add(r.Name, f.id(r.Allocation), r.Node, fmt.Sprint(r.JobVersion), r.Phase.String(), f.ago(r.At),
-			f.id(r.Evaluation), wording.PlacedBecause(&r, f.id))
+		table.Add(r.Name, f.ID(r.Allocation), r.Node, fmt.Sprint(r.JobVersion), r.Phase.String(), f.Ago(r.At),
+			f.ID(r.Evaluation), wording.PlacedBecause(&r, f.ID))
 	}
-	s.printTable(f, table)
+	s.PrintTable(f, table)
 	if t.More > 0 {
-		s.print(fmt.Sprintf("and %s\n", countOf(t.More, "more running instance")))
+		s.Print(fmt.Sprintf("and %s\n", cli.CountOf(t.More, "more running instance")))
 	}
 }

@@ -8,67 +8,69 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
+	"cube/command/cli"
+	"cube/command/show"
 )
 
 // listEvaluations lists the evaluations of the job in args, or of all jobs if args is empty.
-func listEvaluations(ctx context.Context, s *session, read *readFlags, args []string) error {
-	return readAndShow(read, "listing evaluations",
-		func(ctx context.Context, s *session, c api.Cluster, args []string) ([]*api.EvaluationView, error) {
+func listEvaluations(ctx context.Context, s *cli.Session, read *cli.ReadFlags, args []string) error {
+	return cli.ReadAndShow(read, "listing evaluations",
+		func(ctx context.Context, s *cli.Session, c api.Cluster, args []string) ([]*api.EvaluationView, error) {
 			if len(args) == 0 {
-				all, err := queryList(ctx, s, read, c, api.CapRead, c.ListEvaluations)
-				return slices.DeleteFunc(all, func(e *api.EvaluationView) bool { return !s.inNamespace(e.Job) }), err
+				all, err := cli.QueryList(ctx, s, read, c, api.CapRead, c.ListEvaluations)
+				return slices.DeleteFunc(all, func(e *api.EvaluationView) bool { return !s.InNamespace(e.Job) }), err
 			}
-			job, _ := splitName(args[0])
-			return query(ctx, s, read,
+			job, _ := cli.SplitName(args[0])
+			return cli.Query(ctx, s, read,
 				func(ctx context.Context, q api.Query) ([]*api.EvaluationView, api.ReadMeta, error) {
 					return c.JobEvaluations(ctx, job, q)
 				})
 		}, printEvaluationList)(ctx, s, args)
 }
 
-func explainEvaluation(ctx context.Context, s *session, read *readFlags, id string) error {
-	return readAndShow(read, "reading evaluation %q",
-		func(ctx context.Context, s *session, c api.Cluster, _ []string) (*api.EvaluationView, error) {
-			return query(ctx, s, read,
+func explainEvaluation(ctx context.Context, s *cli.Session, read *cli.ReadFlags, id string) error {
+	return cli.ReadAndShow(read, "reading evaluation %q",
+		func(ctx context.Context, s *cli.Session, c api.Cluster, _ []string) (*api.EvaluationView, error) {
+			return cli.Query(ctx, s, read,
 				func(ctx context.Context, q api.Query) (*api.EvaluationView, api.ReadMeta, error) {
 					return c.Evaluation(ctx, id, q)
 				})
 		}, printEvaluation)(ctx, s, []string{id})
 }
 
-func printEvaluationList(s *session, f format, evals []*api.EvaluationView) {
-	t := newTable("ID", "Job", "Version", "Cause", "Status", "Placed", "Stopped", "Created")
-	t.colorColumn(4, s.style.state)
+func printEvaluationList(s *cli.Session, f cli.Format, evals []*api.EvaluationView) {
+	t := cli.NewTable("ID", "Job", "Version", "Cause", "Status", "Placed", "Stopped", "Created")
+	t.ColorColumn(4, s.Style.State)
 	for _, e := range evals {
-		t.add(f.id(e.ID), e.Job, strconv.FormatUint(e.JobVersion, 10), e.Cause, string(e.Status),
-			strconv.Itoa(e.Placed), strconv.Itoa(e.Stopped), f.ago(e.At))
+		t.Add(f.ID(e.ID), e.Job, strconv.FormatUint(e.JobVersion, 10), e.Cause, string(e.Status),
+			strconv.Itoa(e.Placed), strconv.Itoa(e.Stopped), f.Ago(e.At))
 	}
-	s.printTable(f, t)
+	s.PrintTable(f, t)
 }
 
-func printEvaluation(s *session, f format, e *api.EvaluationView) {
-	var b block
-	b.add("ID", "%s", e.ID)
-	b.add("Job", "%s", e.Job)
-	b.add("Version", "%d", e.JobVersion)
-	b.add("Type", "%s", e.Type)
-	b.add("Priority", "%d", e.Priority)
-	b.add("Cause", "%s (%s)", e.Cause, wording.Cause(e.Cause))
-	b.addIf("Node", e.Node)
-	b.add("Status", "%s", e.Status)
-	b.addIf("Message", e.Message)
-	b.add("Placed", "%d", e.Placed)
-	b.add("Stopped", "%d", e.Stopped)
+func printEvaluation(s *cli.Session, f cli.Format, e *api.EvaluationView) {
+	var b cli.Block
+	b.Add("ID", "%s", e.ID)
+	b.Add("Job", "%s", e.Job)
+	b.Add("Version", "%d", e.JobVersion)
+	b.Add("Type", "%s", e.Type)
+	b.Add("Priority", "%d", e.Priority)
+	b.Add("Cause", "%s (%s)", e.Cause, wording.Cause(e.Cause))
+	b.AddIf("Node", e.Node)
+	b.Add("Status", "%s", e.Status)
+	b.AddIf("Message", e.Message)
+	b.Add("Placed", "%d", e.Placed)
+	b.Add("Stopped", "%d", e.Stopped)
 	if !e.WakeAt.IsZero() {
-		b.add("Waiting Until", "%s", e.WakeAt.UTC().Format(time.DateTime+" UTC"))
+		b.Add("Waiting Until", "%s", e.WakeAt.UTC().Format(time.DateTime+" UTC"))
 	}
-	b.add("Created", "%s", f.ago(e.At))
-	b.add("Modified", "%s", f.ago(e.ModifiedAt))
-	s.print(b.render(s.style))
-	if lines := explainAt(e.Explanations, f.now); len(lines) > 0 {
-		s.section("Not placed")
+	b.Add("Created", "%s", f.Ago(e.At))
+	b.Add("Modified", "%s", f.Ago(e.ModifiedAt))
+	s.Print(b.Render(s.Style))
+	if lines := show.ExplanationsAt(e.Explanations, f.Now); len(lines) > 0 {
+		s.Section("Not placed")
 		for _, line := range lines {
-			s.print(line + "\n")
+			s.Print(line + "\n")
 		}
 	}
 }

@@ -8,30 +8,33 @@ import (
 	"os"
 	"path/filepath"
 
+	"cube/command/cli"
+	"cube/command/submit"
 	"cube/jobspec"
 )
 
-func newTaskFmt(m *Meta) *command {
+func newTaskFmt(m *cli.Meta) *cli.Command {
 	var o formatter
-	return &command{
-		meta: m, name: "task fmt", args: "[file or directory ...]", max: -1, predict: predictTaskFiles, offline: true,
-		readsInput: true,
-		synopsis:   "Format task files",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "task fmt", Args: "[file or directory ...]", Max: -1, Predict: cli.PredictTaskFiles,
+		Offline:    true,
+		ReadsInput: true,
+		Synopsis:   "Format task files",
+		Description: `
 Formats task files and prints the names of the files it changed. For a directory, formats all .hcl files in it. The
 default is the current directory. With -, reads standard input and writes to standard output.`,
-		example: `
+		Example: `
 $ cube task fmt web.hcl
 $ cube task fmt -check .`,
-		flags: func(f *flag.FlagSet) {
+		Flags: func(f *flag.FlagSet) {
 			f.BoolVar(&o.check, "check", false,
 				"List unformatted files without modifying them. Exit with code 1 if any are found.")
 			f.BoolVar(&o.write, "write", true,
 				"Format files in place. If false, print the result to standard output.")
-			o.project.declare(f)
+			o.project.Declare(f)
 		},
-		run: func(_ context.Context, s *session, args []string) error {
-			o.session = s
+		Run: func(_ context.Context, s *cli.Session, args []string) error {
+			o.Session = s
 			if len(args) == 0 {
 				args = []string{"."}
 			}
@@ -41,7 +44,7 @@ $ cube task fmt -check .`,
 				}
 			}
 			if o.check && o.changed > 0 {
-				return exitCode(exitError)
+				return cli.ExitCode(cli.ExitError)
 			}
 			return nil
 		},
@@ -49,8 +52,8 @@ $ cube task fmt -check .`,
 }
 
 type formatter struct {
-	*session
-	project      projectFiles
+	*cli.Session
+	project      submit.Files
 	check, write bool
 	changed      int // number of files that needed formatting
 }
@@ -59,29 +62,29 @@ type formatter struct {
 func (o *formatter) path(path string) error {
 	info, err := os.Stat(path)
 	if path == "-" || err != nil || !info.IsDir() {
-		return o.file(namedFile(path)) // If Stat failed, o.file will hit the same error and report it.
+		return o.file(submit.NamedSource(path)) // If Stat failed, o.file will hit the same error and report it.
 	}
 	found, err := filepath.Glob(filepath.Join(path, "*.hcl"))
 	if err != nil {
-		return failed(err, "reading %q", path)
+		return cli.Failed(err, "reading %q", path)
 	}
 	for _, file := range found {
-		if err := o.file(sourceFile{path: file}); err != nil {
+		if err := o.file(submit.Source{Path: file}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (o *formatter) file(file sourceFile) error {
-	path := file.path
-	name, source, err := o.project.readTaskFile(o.Stdin, file)
+func (o *formatter) file(file submit.Source) error {
+	path := file.Path
+	name, source, err := o.project.ReadTaskFile(o.Stdin, file)
 	if err != nil {
 		return err
 	}
 	result, err := jobspec.Format(source, name)
 	if err != nil {
-		return failed(err, "formatting %q", path)
+		return cli.Failed(err, "formatting %q", path)
 	}
 	same := bytes.Equal(source, result)
 	if !same {
@@ -90,16 +93,16 @@ func (o *formatter) file(file sourceFile) error {
 	switch {
 	case o.check:
 		if !same {
-			fmt.Fprintln(o.Stdout, printable(name))
+			fmt.Fprintln(o.Stdout, cli.Printable(name))
 		}
 	case path == "-" || !o.write:
 		_, err = o.Stdout.Write(result)
 	case !same:
-		fmt.Fprintln(o.Stdout, printable(name))
-		err = replaceFile(path, result)
+		fmt.Fprintln(o.Stdout, cli.Printable(name))
+		err = cli.ReplaceFile(path, result)
 	}
 	if err != nil {
-		return failed(err, "writing %q", path)
+		return cli.Failed(err, "writing %q", path)
 	}
 	return nil
 }

@@ -11,17 +11,19 @@ import (
 	"cube/api"
 	"cube/api/brief"
 	"cube/api/wording"
+	"cube/command/cli"
+	"cube/command/show"
 )
 
-func newTaskHistory(m *Meta) *command {
-	var read readFlags
+func newTaskHistory(m *cli.Meta) *cli.Command {
+	var read cli.ReadFlags
 	var diff bool
 	var version string
-	return &command{
-		meta: m, name: "task history", args: "<name>", min: 1, max: 1, predict: predictJobs,
-		jobArg:   true,
-		synopsis: "Show a job's version history",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "task history", Args: "<name>", Min: 1, Max: 1, Predict: cli.PredictJobs,
+		JobArg:   true,
+		Synopsis: "Show a job's version history",
+		Description: `
 Lists the versions of a job, newest first, with their tags, when and by whom they were submitted, and where they came
 from. Cube keeps the last 10 versions, all versions that are still running, and all tagged versions. You can
 revert to any of them, except those whose image or artifact was removed because the image store was full.
@@ -29,30 +31,31 @@ revert to any of them, except those whose image or artifact was removed because 
 A Git commit is marked as dirty if there were uncommitted changes.
 
 With -diff or -version, also shows the changes. Sensitive values are never shown.`,
-		example: `
+		Example: `
 $ cube task history web
 $ cube task history -diff web
 $ cube task history -version stable web`,
-		flags: func(f *flag.FlagSet) {
-			read.declare(f)
+		Flags: func(f *flag.FlagSet) {
+			read.Declare(f)
 			f.BoolVar(&diff, "diff", false, "Show the changes in each version.")
 			f.StringVar(&version, "version", "", "Show only this `version`: a number, a tag, 'previous' or 'current'.")
 		},
-		run: readAndShow(&read, "reading the history of %q",
-			func(ctx context.Context, s *session, c api.Cluster, args []string) ([]*api.Revision, error) {
+		Run: cli.ReadAndShow(&read, "reading the history of %q",
+			func(ctx context.Context, s *cli.Session, c api.Cluster, args []string) ([]*api.Revision, error) {
 				return readHistory(ctx, s, c, &read, args[0], version)
-			}, func(s *session, f format, history []*api.Revision) {
+			}, func(s *cli.Session, f cli.Format, history []*api.Revision) {
 				printHistory(s, f, history, diff || version != "")
 			}),
 	}
 }
 
 // readHistory returns the given version of a job, or all versions if no version is given.
-func readHistory(ctx context.Context, s *session, c api.Cluster, read *readFlags,
+func readHistory(ctx context.Context, s *cli.Session, c api.Cluster, read *cli.ReadFlags,
 	job, version string) ([]*api.Revision, error) {
-	history, err := query(ctx, s, read, func(ctx context.Context, q api.Query) ([]*api.Revision, api.ReadMeta, error) {
-		return c.JobHistory(ctx, job, q)
-	})
+	history, err := cli.Query(ctx, s, read,
+		func(ctx context.Context, q api.Query) ([]*api.Revision, api.ReadMeta, error) {
+			return c.JobHistory(ctx, job, q)
+		})
 	if err != nil || version == "" {
 		return history, err
 	}
@@ -87,40 +90,40 @@ func findVersion(history []*api.Revision, text string) ([]*api.Revision, error) 
 	return history[at : at+1], nil
 }
 
-func printHistory(s *session, f format, history []*api.Revision, diffs bool) {
+func printHistory(s *cli.Session, f cli.Format, history []*api.Revision, diffs bool) {
 	columns := []string{"Version", "Submitted", "By", "Tags", "Modify Index", "Source"}
 	if slices.ContainsFunc(history, func(r *api.Revision) bool { return commitText(r.Job) != "" }) {
 		columns = append(columns, "Commit")
 	}
-	t := newTable(columns...)
-	t.optional = []string{"By", "Modify Index"}
+	t := cli.NewTable(columns...)
+	t.Optional = []string{"By", "Modify Index"}
 	for _, r := range history {
 		j := r.Job
 		source := versionSource(f, j)
 		if r.ImageRemoved {
 			source = strings.TrimSuffix("no revert: image removed; "+source, "; ")
 		}
-		row := []string{strconv.FormatUint(j.Version, 10), f.ago(j.SubmittedAt), j.SubmittedBy,
+		row := []string{strconv.FormatUint(j.Version, 10), f.Ago(j.SubmittedAt), j.SubmittedBy,
 			strings.Join(j.Tags, ","), strconv.FormatUint(j.ModifyIndex, 10), source, commitText(j)}
-		t.add(row[:len(columns)]...)
+		t.Add(row[:len(columns)]...)
 	}
-	s.printTable(f, t)
+	s.PrintTable(f, t)
 	if !diffs {
 		return
 	}
 	for _, r := range history {
-		s.section(fmt.Sprintf("Version %d", r.Job.Version))
+		s.Section(fmt.Sprintf("Version %d", r.Job.Version))
 		switch {
 		case r.Job.Version == 1:
-			s.print("first version\n")
+			s.Print("first version\n")
 		case r.Job.IsRestart():
-			s.print(fmt.Sprintf("%s%s, no other changes\n", wording.Reason(r.Job.Origin), byUser(r.Job.SubmittedBy)))
+			s.Print(fmt.Sprintf("%s%s, no other changes\n", wording.Reason(r.Job.Origin), byUser(r.Job.SubmittedBy)))
 		case r.Diff == nil:
-			s.print("cannot compare: the previous version was deleted\n")
+			s.Print("cannot compare: the previous version was deleted\n")
 		case r.Diff.Kind == api.DiffNone:
-			s.print("no changes\n")
+			s.Print("no changes\n")
 		default:
-			printDiff(s, r.Diff, 0, "")
+			show.Diff(s, r.Diff, 0, "")
 		}
 	}
 }
@@ -134,10 +137,10 @@ func byUser(who string) string {
 }
 
 // versionSource describes where a version came from, and whether it was scaled, became stable or was stopped.
-func versionSource(f format, j *api.Job) string {
+func versionSource(f cli.Format, j *api.Job) string {
 	text := wording.Reason(j.Provenance())
 	if sc := j.Scaled; sc != nil {
-		scaled := fmt.Sprintf("scaled %s%s, %s", wording.Reason(sc.What), byUser(sc.By), f.ago(sc.At))
+		scaled := fmt.Sprintf("scaled %s%s, %s", wording.Reason(sc.What), byUser(sc.By), f.Ago(sc.At))
 		text = strings.TrimPrefix(text+"; "+scaled, "; ")
 	}
 	if j.Stable {

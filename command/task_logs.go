@@ -11,18 +11,21 @@ import (
 
 	"cube/api"
 	"cube/api/logmerge"
+	"cube/command/cli"
+	"cube/command/show"
+	"cube/command/submit"
 )
 
-func newTaskLogs(m *Meta) *command {
+func newTaskLogs(m *cli.Meta) *cli.Command {
 	var o logFlags
 	var instance int
 	var release bool
 	var allocation string
-	return &command{
-		meta: m, name: "task logs", args: "[name]", max: 1, predict: predictJobs,
-		jobArg:   true,
-		synopsis: "Show a task's logs",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "task logs", Args: "[name]", Max: 1, Predict: cli.PredictJobs,
+		JobArg:   true,
+		Synopsis: "Show a task's logs",
+		Description: `
 Shows logs from all instances of a job or a single task (job/task). Each line is prefixed with the instance name, and
 the lines are sorted by time. For a periodic or parameterized job, shows the latest run.
 
@@ -31,22 +34,22 @@ replaced instances and earlier runs. If lines are missing, it says so on standar
 
 With -f, the command follows the logs until the job ends. It picks up new instances and reconnects if a server or an
 agent fails. If an instance's logs cannot be read, the command prints an error and continues with the other instances.
-In that case it exits with 1, unless -f is set.` + inProjectHelp + " The default is the directory's job.",
-		example: `
+In that case it exits with 1, unless -f is set.` + submit.InProjectHelp + " The default is the directory's job.",
+		Example: `
 $ cube task logs web -f -tail 20
 $ cube task logs web -since 10m -stderr
 $ cube task logs web -grep 'timeout|refused' -since 2d -until 1d
 $ cube task logs web -grep Traceback -C 20 -tail 1
 $ cube task logs web -part proxy
 $ cube task logs -alloc 3afe8858`,
-		flags: func(f *flag.FlagSet) {
+		Flags: func(f *flag.FlagSet) {
 			o.declare(f)
 			f.BoolVar(&release, "release", false, "Show the latest run of the release step.")
 			f.StringVar(&allocation, "alloc", "", "Instead of a job, show the instance with this `ID` or ID prefix, even if it has been replaced. Its lines have no prefix.")
 			instance = -1
-			f.Var((*slotFlag)(&instance), "instance", "Show only the instance with this `number`.")
+			f.Var((*cli.SlotFlag)(&instance), "instance", "Show only the instance with this `number`.")
 		},
-		run: func(ctx context.Context, s *session, args []string) error {
+		Run: func(ctx context.Context, s *cli.Session, args []string) error {
 			switch {
 			case allocation != "" && (len(args) > 0 || release || instance >= 0):
 				return errors.New("-alloc cannot be combined with a name, -instance or -release")
@@ -61,33 +64,33 @@ $ cube task logs -alloc 3afe8858`,
 			if err != nil {
 				return err
 			}
-			cluster, err := s.cluster()
+			cluster, err := s.Cluster()
 			if err != nil {
 				return err
 			}
 			if allocation != "" {
 				return allocationLogs(ctx, s, cluster, allocation, request)
 			}
-			t, err := findTarget(ctx, s, cluster, s.typedName, preferJob)
+			t, err := submit.FindTarget(ctx, s, cluster, s.TypedName, submit.PreferJob)
 			if err != nil {
 				return err
 			}
-			job, task := splitName(t.name)
+			job, task := cli.SplitName(t.Name)
 			if release {
-				job, err = latestRelease(ctx, cluster, job, task)
+				job, err = show.LatestRelease(ctx, cluster, job, task)
 				if err != nil {
-					return failed(err, "reading logs for %q", t.name)
+					return cli.Failed(err, "reading logs for %q", t.Name)
 				}
 			}
-			out := &logPrinter{session: s, job: job, follow: o.follow, escape: s.isTerminal(),
+			out := &logPrinter{Session: s, job: job, follow: o.follow, escape: s.IsTerminal(),
 				timestamps: o.timestamps, json: o.json, prefixes: map[string]string{}}
 			if o.searches() {
 				err = searchLogs(ctx, cluster, search, task, instance, out)
 			} else {
 				err = streamLogs(ctx, cluster, logmerge.Request{LogRequest: request, Job: job, Task: task,
-					Instance: instance, RetryOutages: true, HintName: s.hintName, Now: s.Now}, o.grep, out)
+					Instance: instance, RetryOutages: true, HintName: s.HintName, Now: s.Now}, o.grep, out)
 			}
-			return logsOutcome(ctx, err, t.name)
+			return logsOutcome(ctx, err, t.Name)
 		},
 	}
 }
@@ -97,9 +100,9 @@ func logsOutcome(ctx context.Context, err error, name string) error {
 	case err == nil || ctx.Err() != nil: // Ctrl-C is the normal way to stop following
 		return nil
 	case errors.Is(err, logmerge.ErrIncomplete):
-		return exitCode(exitError)
+		return cli.ExitCode(cli.ExitError)
 	}
-	return failed(err, "reading logs for %q", name)
+	return cli.Failed(err, "reading logs for %q", name)
 }
 
 // streamLogs prints the logs of the instances that the servers still know.
@@ -139,7 +142,7 @@ func searchLogs(ctx context.Context, cluster api.Cluster, q api.LogSearch, task 
 			err = logmerge.ErrIncomplete
 		}
 		if e.Notice != "" {
-			notices.WriteString("Warning: " + printable(e.Message) + "\n")
+			notices.WriteString("Warning: " + cli.Printable(e.Message) + "\n")
 			continue
 		}
 		if err := out.entry(e); err != nil {

@@ -7,26 +7,27 @@ import (
 
 	"cube/api"
 	"cube/api/logmerge"
+	"cube/command/cli"
 )
 
 // allocationLogs prints one instance's logs without prefixes. It doesn't read the job, so the right to read that
 // instance's logs is enough.
-func allocationLogs(ctx context.Context, s *session, cluster api.Cluster, id string,
+func allocationLogs(ctx context.Context, s *cli.Session, cluster api.Cluster, id string,
 	request api.LogRequest) (err error) {
-	to := io.WriteCloser(nopCloser{s.Stdout})
-	if s.isTerminal() {
+	to := io.WriteCloser(cli.NopCloser{s.Stdout})
+	if s.IsTerminal() {
 		to = &logmerge.Splitter{OnLine: func(line []byte, _ int) error {
-			_, err := io.WriteString(s.Stdout, printableColors(string(line))+"\n")
+			_, err := io.WriteString(s.Stdout, cli.PrintableColors(string(line))+"\n")
 			return err
 		}}
 	}
 	// Check that the allocation exists first. Otherwise, the log follower would retry forever.
 	a, _, err := cluster.Allocation(ctx, id, api.Query{})
 	if err != nil {
-		return failed(err, "reading logs for allocation %q", id)
+		return cli.Failed(err, "reading logs for allocation %q", id)
 	}
 	out := &logmerge.Follower{Source: cluster, ID: id, Name: id, Request: request, To: to,
-		Notify: (&logPrinter{session: s, job: a.Job}).Notify}
+		Notify: (&logPrinter{Session: s, job: a.Job}).Notify}
 	if request.Follow {
 		err = out.Follow(ctx)
 	} else {
@@ -36,7 +37,7 @@ func allocationLogs(ctx context.Context, s *session, cluster api.Cluster, id str
 	}
 	// Ctrl-C is the normal way to stop following.
 	if err := errors.Join(err, to.Close()); err != nil && ctx.Err() == nil {
-		return failed(err, "reading logs for allocation %q", id)
+		return cli.Failed(err, "reading logs for allocation %q", id)
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/command/cli"
 )
 
 const defaultLogTail = 100
@@ -51,7 +52,7 @@ func (o *logFlags) request(now time.Time) (api.LogRequest, error) {
 		return r, errors.New("-tail must be a non-negative integer, or -1 for all")
 	}
 	if o.since != "" {
-		since, err := parseSince(o.since, now)
+		since, err := cli.ParseSince(o.since, now)
 		if err != nil {
 			return r, err
 		}
@@ -91,7 +92,7 @@ func (o *logFlags) search(r api.LogRequest, now time.Time) (q api.LogSearch, err
 	case o.until != "" && o.follow:
 		err = errors.New("-until cannot be combined with -f")
 	case o.until != "":
-		q.Until, err = parseTimeFlag("-until", o.until, now)
+		q.Until, err = cli.ParseTimeFlag("-until", o.until, now)
 	}
 	if err != nil {
 		return q, err

@@ -12,11 +12,12 @@ import (
 
 	"cube/api"
 	"cube/api/logmerge"
+	"cube/command/cli"
 )
 
 // logPrinter prints log lines to standard output and notices to standard error.
 type logPrinter struct {
-	*session
+	*cli.Session
 	job        string
 	follow     bool
 	escape     bool // escape control characters, except color codes
@@ -47,12 +48,12 @@ func (p *logPrinter) Line(l logmerge.Line) error {
 		text = string(api.AppendLogTime(nil, l.Time)) + text
 	}
 	if p.escape {
-		text = printableColors(text)
+		text = cli.PrintableColors(text)
 	}
 	prefix, ok := p.prefixes[l.Instance.Name]
 	if !ok {
-		name := printable(l.Instance.Name)
-		prefix = p.style.instance(l.Instance.Slot,
+		name := cli.Printable(l.Instance.Name)
+		prefix = p.Style.Instance(l.Instance.Slot,
 			name+strings.Repeat(" ", max(0, p.padding-ansi.StringWidth(name)))+" | ")
 		p.prefixes[l.Instance.Name] = prefix
 	}
@@ -66,7 +67,7 @@ func (p *logPrinter) entry(e api.LogEntry) error {
 		return json.NewEncoder(p.Stdout).Encode(e)
 	}
 	if hasPrinted := len(p.prefixes) > 0; hasPrinted && e.StartsGroup {
-		fmt.Fprintln(p.Stdout, p.style.paint(faint, "--"))
+		fmt.Fprintln(p.Stdout, p.Style.Paint(cli.Faint, "--"))
 	}
 	at, _ := time.Parse(time.RFC3339Nano, e.Time) // The zero time stands for an unknown one.
 	return p.Line(logmerge.Line{Instance: &api.Allocation{Name: e.Instance, Slot: e.Slot}, Time: at, Text: e.Text})
@@ -86,15 +87,15 @@ func (p *logPrinter) Notify(n logmerge.Notice) {
 			return
 		}
 	case logmerge.NoticeLatestRun:
-		hint = fmt.Sprintf(". To see all runs, run 'cube task status %s'", p.hintName(p.job))
+		hint = fmt.Sprintf(". To see all runs, run 'cube task status %s'", p.HintName(p.job))
 	case logmerge.NoticeArchived:
-		hint = fmt.Sprintf(". To search, run 'cube logs %s -since 7d'", p.hintName(p.job))
+		hint = fmt.Sprintf(". To search, run 'cube logs %s -since 7d'", p.HintName(p.job))
 	case logmerge.NoticeGap:
-		hint = fmt.Sprintf(". A search may find them: run 'cube logs %s -since 7d'", p.hintName(p.job))
+		hint = fmt.Sprintf(". A search may find them: run 'cube logs %s -since 7d'", p.HintName(p.job))
 	case logmerge.NoticeLimit:
 		hint = ". Use -instance to select a different instance"
 	case logmerge.NoticeLost:
-		hint = fmt.Sprintf(". To see its final output, run 'cube logs -alloc %s'", format{}.id(n.ID))
+		hint = fmt.Sprintf(". To see its final output, run 'cube logs -alloc %s'", cli.Format{}.ID(n.ID))
 	}
-	fmt.Fprintln(p.Stderr, printable(n.Message)+hint)
+	fmt.Fprintln(p.Stderr, cli.Printable(n.Message)+hint)
 }

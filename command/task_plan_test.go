@@ -8,6 +8,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/api/wording"
+	"cube/command/cli"
 )
 
 // someForecast contains everything that a plan can report.
@@ -112,7 +113,7 @@ func TestPlan(t *testing.T) {
 	p = newTerminal(t, c)
 	p.columns, p.rows = 100, 24
 	p.cube(1, "task", "plan", webFile(t))
-	p.shows(green+"+"+endColor, red+"-"+endColor, yellow+"~"+endColor)
+	p.shows(cli.Green+"+"+endColor, cli.Red+"-"+endColor, cli.Yellow+"~"+endColor)
 }
 
 func TestPlanExitCode(t *testing.T) {

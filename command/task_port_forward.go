@@ -14,17 +14,18 @@ import (
 
 	"cube/api"
 	"cube/api/attach"
+	"cube/command/cli"
 )
 
-func newTaskPortForward(m *Meta) *command {
-	var read readFlags
+func newTaskPortForward(m *cli.Meta) *cli.Command {
+	var read cli.ReadFlags
 	var bind string
 	instance := -1
-	return &command{
-		meta: m, name: "task port-forward", args: "<name> [[<local port>:]<port>]", min: 1, max: 2,
-		predict: predictJobs, jobArg: true,
-		synopsis: "Forward a local port to a task",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "task port-forward", Args: "<name> [[<local port>:]<port>]", Min: 1, Max: 2,
+		Predict: cli.PredictJobs, JobArg: true,
+		Synopsis: "Forward a local port to a task",
+		Description: `
 Forwards TCP connections from this machine to a running instance, until you press Ctrl-C. The traffic goes through a
 server, so this works wherever you are logged in.
 
@@ -32,35 +33,35 @@ The port is a label, or the number that the program listens on. You can omit it 
 port defaults to the same number, or to a free one. If the instance is replaced, new connections go to its successor.
 
 You need the same permission as for 'cube task exec'. The audit log records each connection.`,
-		example: `
+		Example: `
 $ cube task port-forward shop/db
 $ cube task port-forward web 9000:8080`,
-		flags: func(f *flag.FlagSet) {
-			read.declareData(f)
-			f.Var((*slotFlag)(&instance), "instance", "Connect to the instance with this `number`.")
+		Flags: func(f *flag.FlagSet) {
+			read.DeclareData(f)
+			f.Var((*cli.SlotFlag)(&instance), "instance", "Connect to the instance with this `number`.")
 			f.StringVar(&bind, "bind", "127.0.0.1", "Listen on this `address`. It has no authentication.")
 		},
-		run: func(ctx context.Context, s *session, args []string) error {
-			if err := read.check(); err != nil {
+		Run: func(ctx context.Context, s *cli.Session, args []string) error {
+			if err := read.Check(); err != nil {
 				return err
 			}
-			cluster, err := s.cluster()
+			cluster, err := s.Cluster()
 			if err != nil {
 				return err
 			}
 			f := &portForwarder{s: s, cluster: cluster, name: args[0], slot: instance}
 			listener, err := f.listen(ctx, cmp.Or(bind, "127.0.0.1"), strings.Join(args[1:], ""))
 			if err != nil {
-				return failed(err, "forwarding a port to %q", args[0])
+				return cli.Failed(err, "forwarding a port to %q", args[0])
 			}
 			defer listener.Close()
-			printed, err := read.emit(s, struct{ Address, Instance string }{listener.Addr().String(), f.target.Name})
+			printed, err := read.Emit(s, struct{ Address, Instance string }{listener.Addr().String(), f.target.Name})
 			if err != nil {
 				return err
 			}
 			if !printed {
 				fmt.Fprintf(s.Stdout, "Forwarding %s to port %d of %s. To stop, press Ctrl-C\n", listener.Addr(),
-					f.number, printable(f.target.Name))
+					f.number, cli.Printable(f.target.Name))
 			}
 			return f.serve(ctx, listener)
 		},
@@ -69,7 +70,7 @@ $ cube task port-forward web 9000:8080`,
 
 // portForwarder opens an exec session for each local connection.
 type portForwarder struct {
-	s       *session
+	s       *cli.Session
 	cluster api.Cluster
 	name    string
 	slot    int
@@ -155,7 +156,7 @@ func (f *portForwarder) serve(ctx context.Context, listener net.Listener) error 
 			return nil
 		}
 		if err != nil {
-			return failed(err, "accepting a connection")
+			return cli.Failed(err, "accepting a connection")
 		}
 		connections.Go(func() {
 			defer conn.Close()
@@ -163,7 +164,7 @@ func (f *portForwarder) serve(ctx context.Context, listener net.Listener) error 
 			if err := f.forward(ctx, conn); err != nil && ctx.Err() == nil {
 				f.mu.Lock()
 				defer f.mu.Unlock()
-				fmt.Fprintf(f.s.Stderr, "Connection failed: %s\n", printable(err.Error()))
+				fmt.Fprintf(f.s.Stderr, "Connection failed: %s\n", cli.Printable(err.Error()))
 			}
 		})
 	}

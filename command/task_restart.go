@@ -6,18 +6,21 @@ import (
 	"fmt"
 
 	"cube/api"
+	"cube/command/cli"
+	"cube/command/submit"
+	"cube/command/wait"
 )
 
-func newTaskRestart(m *Meta) *command {
-	var o runFlags
+func newTaskRestart(m *cli.Meta) *cli.Command {
+	var o wait.RunFlags
 	var yes bool
-	var instances slotsFlag
-	return &command{
-		meta: m, name: "task restart", args: "[name]", max: 1, predict: predictJobs,
-		mayLoseData: true,
-		jobArg:      true,
-		synopsis:    "Restart a job",
-		description: `
+	var instances cli.SlotsFlag
+	return &cli.Command{
+		Meta: m, Name: "task restart", Args: "[name]", Max: 1, Predict: cli.PredictJobs,
+		MayLoseData: true,
+		JobArg:      true,
+		Synopsis:    "Restart a job",
+		Description: `
 Performs a rolling restart of a job, replacing its instances according to each task's update block. If a new instance
 does not become healthy, the restart stops and the remaining instances keep running. Instances that failed permanently
 are started again.
@@ -26,32 +29,32 @@ To restart one task, use job/task. To restart individual instances, use -instanc
 a deployment, so you can pause it with 'cube deployment pause'. You cannot restart a job that is stopped or being
 deployed. A batch job that is complete runs again. In any other batch job, completed instances are not restarted.
 
-Like 'cube task run', this command waits for the result and uses the same exit codes.` + inProjectHelp +
+Like 'cube task run', this command waits for the result and uses the same exit codes.` + submit.InProjectHelp +
 			" Without a name, it asks before it restarts the directory's job.",
-		example: `
+		Example: `
 $ cube task restart web
 $ cube task restart -instance 0 -instance 2 shop/cart`,
-		flags: func(f *flag.FlagSet) {
+		Flags: func(f *flag.FlagSet) {
 			f.Var(&instances, "instance", "Restart only the instance with this `number`. Can be repeated.")
-			f.BoolVar(&o.json, "json", false, "Print the API response as JSON and return immediately.")
-			yesForJobVar(f, &yes)
-			o.declareFollow(f)
+			f.BoolVar(&o.JSON, "json", false, "Print the API response as JSON and return immediately.")
+			submit.YesForJobVar(f, &yes)
+			o.Declare(f)
 		},
-		run: func(ctx context.Context, s *session, args []string) error {
-			cluster, err := s.cluster()
+		Run: func(ctx context.Context, s *cli.Session, args []string) error {
+			cluster, err := s.Cluster()
 			if err != nil {
 				return err
 			}
-			t, err := confirmTarget(ctx, s, cluster, "restart", yes)
+			t, err := submit.ConfirmTarget(ctx, s, cluster, "restart", yes)
 			if err != nil {
 				return err
 			}
-			if t.local {
-				fmt.Fprintln(s.Stderr, "A restart uses the files of the last run. To deploy edits or start what is stopped, use 'cube run"+s.repeatNamespace()+"'")
+			if t.Local {
+				fmt.Fprintln(s.Stderr, "A restart uses the files of the last run. To deploy edits or start what is stopped, use 'cube run"+s.RepeatNamespace()+"'")
 			}
-			job, task := splitName(t.name)
-			request := api.RestartRequest{Task: task, Instances: instances, CheckIndex: o.check.index}
-			return changeJob(ctx, s, &o, "restarting", t.name,
+			job, task := cli.SplitName(t.Name)
+			request := api.RestartRequest{Task: task, Instances: instances, CheckIndex: o.Check.Index}
+			return wait.ChangeJob(ctx, s, &o, "restarting", t.Name,
 				func(ctx context.Context, c api.Cluster, w api.WriteMeta) (*api.Registered, error) {
 					return c.RestartJob(ctx, job, request, w)
 				})

@@ -7,18 +7,21 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/command/cli"
+	"cube/command/show"
+	"cube/command/wait"
 )
 
-func newTaskRevert(m *Meta) *command {
-	var o runFlags
+func newTaskRevert(m *cli.Meta) *cli.Command {
+	var o wait.RunFlags
 	var request api.RevertRequest
 	var dryRun bool
-	return &command{
-		meta: m, name: "task revert", args: "<name> [version]", min: 1, max: 2, predict: predictJobs,
-		mayLoseData: true,
-		jobArg:      true,
-		synopsis:    "Revert a job to an earlier version",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "task revert", Args: "<name> [version]", Min: 1, Max: 2, Predict: cli.PredictJobs,
+		MayLoseData: true,
+		JobArg:      true,
+		Synopsis:    "Revert a job to an earlier version",
+		Description: `
 Undoes a run: the job goes back to an earlier version, together with the other jobs that were changed with it. A job
 that has changed again since, or that the run created, stays and is named. The command first prints what it changes.
 
@@ -28,38 +31,38 @@ a stopped job also starts it. Data never goes back, so a database only gets an e
 Routes keep their password and other restrictions.
 
 Like 'cube task run', this command waits for the result and uses the same exit codes.`,
-		example: `
+		Example: `
 $ cube task revert web
 $ cube task revert -dry-run web 3
 $ cube task revert -alone web`,
-		flags: func(f *flag.FlagSet) {
+		Flags: func(f *flag.FlagSet) {
 			f.BoolVar(&request.Alone, "alone", false, "Leave the other jobs of the run as they are.")
 			f.BoolVar(&request.KeepDatabases, "keep-databases", false, "Leave the databases as they are that have worked with a newer image, and revert the rest.")
 			f.BoolVar(&request.DropRestrictions, "drop-restrictions", false, "Also take back the password, auth, from and rate_limit of the routes, even if that opens them.")
 			f.BoolVar(&dryRun, "dry-run", false, "Only print what would change.")
-			acceptPublicVar(f, &request.AcceptPublic)
-			acceptHostAccessVar(f, &request.AcceptHostAccess)
-			o.declareFollow(f)
+			cli.AcceptPublicVar(f, &request.AcceptPublic)
+			cli.AcceptHostAccessVar(f, &request.AcceptHostAccess)
+			o.Declare(f)
 		},
-		run: func(ctx context.Context, s *session, args []string) error {
+		Run: func(ctx context.Context, s *cli.Session, args []string) error {
 			if len(args) == 2 {
 				request.To = args[1]
 			}
-			cluster, err := s.cluster()
+			cluster, err := s.Cluster()
 			if err != nil {
 				return err
 			}
-			request.CheckIndex = o.check.index
-			plan, err := retry(ctx, s, shouldRetryWrite, func() (*api.RevertPlan, error) {
+			request.CheckIndex = o.Check.Index
+			plan, err := cli.Retry(ctx, s, cli.ShouldRetryWrite, func() (*api.RevertPlan, error) {
 				return cluster.PlanRevert(ctx, args[0], request)
 			})
 			if err != nil {
-				return failed(err, "reverting %q", args[0])
+				return cli.Failed(err, "reverting %q", args[0])
 			}
 			if dryRun {
 				printRevertPlan(s, plan)
 				for _, j := range plan.Jobs {
-					printLosses(s, j.Losses)
+					show.Losses(s, j.Losses)
 				}
 				return nil
 			}
@@ -69,9 +72,10 @@ $ cube task revert -alone web`,
 }
 
 // revert prints a plan, and carries it out.
-func revert(ctx context.Context, s *session, o *runFlags, request api.RevertRequest, plan *api.RevertPlan) error {
+func revert(ctx context.Context, s *cli.Session, o *wait.RunFlags, request api.RevertRequest,
+	plan *api.RevertPlan) error {
 	stdout := s.Stdout
-	if o.detach { // Scripts read the evaluations from standard output.
+	if o.Detach { // Scripts read the evaluations from standard output.
 		s.Stdout = s.Stderr
 	}
 	printRevertPlan(s, plan)
@@ -83,7 +87,7 @@ func revert(ctx context.Context, s *session, o *runFlags, request api.RevertRequ
 	printed := func(w api.Problem) bool {
 		return slices.ContainsFunc(plan.Warnings, func(o api.Problem) bool { return o.Summary == w.Summary })
 	}
-	return changeJob(ctx, s, o, "reverting", name,
+	return wait.ChangeJob(ctx, s, o, "reverting", name,
 		func(ctx context.Context, c api.Cluster, w api.WriteMeta) (*api.Registered, error) {
 			r, err := c.RevertJob(ctx, name, request, w)
 			if err == nil {
@@ -93,7 +97,7 @@ func revert(ctx context.Context, s *session, o *runFlags, request api.RevertRequ
 		})
 }
 
-func printRevertPlan(s *session, plan *api.RevertPlan) {
+func printRevertPlan(s *cli.Session, plan *api.RevertPlan) {
 	for _, j := range plan.Jobs {
 		note := fmt.Sprintf("from version %d back to %d", j.From, j.To)
 		if j.Commit != nil {
@@ -105,7 +109,7 @@ func printRevertPlan(s *session, plan *api.RevertPlan) {
 		if j.Starts {
 			note += "; starts the stopped job"
 		}
-		printDiff(s, j.Diff, 0, " ("+printable(note)+")")
+		show.Diff(s, j.Diff, 0, " ("+cli.Printable(note)+")")
 	}
-	s.printWarnings(plan.Warnings)
+	s.PrintWarnings(plan.Warnings)
 }

@@ -7,19 +7,23 @@ import (
 	"fmt"
 
 	"cube/api"
+	"cube/command/cli"
+	"cube/command/show"
+	"cube/command/submit"
+	"cube/command/wait"
 )
 
-func newTaskRun(m *Meta) *command {
-	o := runFlags{showAddresses: true}
-	var flags targetFlags
-	var terms Terms
+func newTaskRun(m *cli.Meta) *cli.Command {
+	o := wait.RunFlags{ShowAddresses: true}
+	var flags submit.Flags
+	var terms submit.Terms
 	var prunes bool
-	return &command{
-		meta: m, name: "task run", args: "[file]", max: 1, predict: predictTaskFiles, readsInput: true,
-		mayLoseData: true,
-		namespaced:  true,
-		synopsis:    "Run a task file or a Compose project",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "task run", Args: "[file]", Max: 1, Predict: cli.PredictTaskFiles, ReadsInput: true,
+		MayLoseData: true,
+		Namespaced:  true,
+		Synopsis:    "Run a task file or a Compose project",
+		Description: `
 Submits a task file: starts new jobs and updates existing ones. Use - to read from standard input. If any job in the
 file is invalid, nothing is submitted. An unchanged file only starts the services that have ended. To run a finished
 batch job again, use 'cube task restart'.
@@ -35,78 +39,78 @@ it is complete or has failed. If you press Ctrl-C, the command detaches and the 
 
 Exit codes: 0 if everything is running, 1 if the file was rejected, 2 if some instances could not be placed or started
 in time. In that case, the command prints the reasons and the last log lines of failing instances.`,
-		example: `
+		Example: `
 $ cube task run
 $ cube task run -namespace staging
 $ cube task run -from staging
 $ cube task run -namespace review -preview 42
 $ cube task run -prune deploy/
 $ cube task run -var version=1.28 web.hcl`,
-		flags: func(f *flag.FlagSet) {
-			flags.declare(f)
-			acceptPublicVar(f, &terms.AcceptPublic)
-			acceptHostAccessVar(f, &terms.AcceptHostAccess)
+		Flags: func(f *flag.FlagSet) {
+			flags.Declare(f)
+			cli.AcceptPublicVar(f, &terms.AcceptPublic)
+			cli.AcceptHostAccessVar(f, &terms.AcceptHostAccess)
 			f.BoolVar(&prunes, "prune", false, "Stop the jobs that the directory no longer has, once the rest is healthy. Their data stays.")
-			o.declareFollow(f)
+			o.Declare(f)
 		},
-		run: func(ctx context.Context, s *session, args []string) error {
-			input, err := taskFileArgument(s, args)
+		Run: func(ctx context.Context, s *cli.Session, args []string) error {
+			input, err := submit.FindSource(s, args)
 			if err != nil {
 				return err
 			}
-			if prunes && (o.detach || !input.isTaskDirectory()) {
+			if prunes && (o.Detach || !input.IsTaskDirectory()) {
 				return errors.New("-prune needs a directory of task files, and cannot be combined with -detach")
 			}
 			project, err := flags.Read(ctx, s, input)
 			if err != nil {
 				return err
 			}
-			cluster, err := s.cluster()
+			cluster, err := s.Cluster()
 			if err != nil {
 				return err
 			}
-			terms.CheckIndex = o.check.index
+			terms.CheckIndex = o.Check.Index
 			registered, err := project.Submit(ctx, cluster, terms)
 			if err != nil {
 				return err
 			}
-			if err := followRun(ctx, s, cluster, &o, registered, prunes); err != nil || o.detach {
+			if err := followRun(ctx, s, cluster, &o, registered, prunes); err != nil || o.Detach {
 				return err
 			}
-			return project.checkSeedsArrived(ctx, cluster)
+			return project.CheckSeedsArrived(ctx, cluster)
 		},
 	}
 }
 
 // followRun reports on a submission, and waits for it unless -detach is set.
-func followRun(ctx context.Context, s *session, cluster api.Cluster, o *runFlags, r *api.Registered,
+func followRun(ctx context.Context, s *cli.Session, cluster api.Cluster, o *wait.RunFlags, r *api.Registered,
 	prunes bool) error {
-	printPreview(s, r.PreviewChanges)
-	printNewVolumes(s, r.NewVolumes)
-	s.printWarnings(r.Warnings)
+	show.Preview(s, r.PreviewChanges)
+	show.NewVolumes(s, r.NewVolumes)
+	s.PrintWarnings(r.Warnings)
 	if !prunes {
 		printOrphans(s, r.Orphans)
 	}
-	if o.detach {
-		printEvaluations(s, r)
+	if o.Detach {
+		wait.PrintEvaluations(s, r)
 		printRerunHints(ctx, s, cluster, r)
 		return nil
 	}
-	o.awaitsBatch = true
+	o.AwaitsBatch = true
 	if !prunes || len(r.Orphans) == 0 {
-		return waitForRun(ctx, s, cluster, o, r)
+		return wait.ForRun(ctx, s, cluster, o, r)
 	}
 	ctx, stop := s.Interrupt(ctx)
 	defer stop()
-	if err := waitForRun(ctx, s, cluster, o, r); err != nil || ctx.Err() != nil {
+	if err := wait.ForRun(ctx, s, cluster, o, r); err != nil || ctx.Err() != nil {
 		fmt.Fprintln(s.Stderr, "Nothing was pruned")
 		return err
 	}
-	return prune(ctx, s, cluster, o, r)
+	return submit.Prune(ctx, s, cluster, o, r)
 }
 
 // printRerunHints names the unchanged batch jobs that have finished, since submitting them did not run them.
-func printRerunHints(ctx context.Context, s *session, cluster api.Cluster, r *api.Registered) {
+func printRerunHints(ctx context.Context, s *cli.Session, cluster api.Cluster, r *api.Registered) {
 	for _, j := range r.Jobs {
 		if j.Changed {
 			continue
@@ -114,12 +118,12 @@ func printRerunHints(ctx context.Context, s *session, cluster api.Cluster, r *ap
 		// The submission has succeeded, so a failed read only costs the hint.
 		if status, _, err := cluster.Job(ctx, j.Name, api.Query{}); err == nil && status.Summary.Finished() {
 			fmt.Fprintf(s.Stderr, "Job %q has finished, so nothing was run. %s\n", j.Name,
-				rerunHint(s.hintName(j.Name)))
+				wait.RerunHint(s.HintName(j.Name)))
 		}
 	}
 }
 
-func printOrphans(s *session, names []string) {
+func printOrphans(s *cli.Session, names []string) {
 	for _, name := range names {
 		fmt.Fprintf(s.Stderr, "Job %q is no longer in any file, and keeps running. To stop it, add -prune\n", name)
 	}

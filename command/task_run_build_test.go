@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"cube/command/submit"
 )
 
 func TestBuildOnlyGetsWhatTheUserHandsOver(t *testing.T) {
@@ -13,7 +15,7 @@ func TestBuildOnlyGetsWhatTheUserHandsOver(t *testing.T) {
 		`secret "key" { file = "` + filepath.ToSlash(outside) + `" }`: "outside the project",
 		`ssh = true`: `add -allow-read "$SSH_AUTH_SOCK"`,
 	} {
-		file := filepath.Join(t.TempDir(), projectFile)
+		file := filepath.Join(t.TempDir(), submit.DefaultFile)
 		if err := os.WriteFile(file, []byte("task \"web\" {\nbuild {\n"+block+"\n}\n}"), 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -5,38 +5,41 @@ import (
 	"strconv"
 
 	"cube/api"
+	"cube/command/cli"
+	"cube/command/show"
 )
 
-func newTaskRuns(m *Meta) *command {
-	var read readFlags
-	return &command{
-		meta: m, name: "task runs", args: "<name>", min: 1, max: 1, predict: predictJobs,
-		jobArg:   true,
-		synopsis: "List the runs of a job, with their results",
-		description: `
+func newTaskRuns(m *cli.Meta) *cli.Command {
+	var read cli.ReadFlags
+	return &cli.Command{
+		Meta: m, Name: "task runs", Args: "<name>", Min: 1, Max: 1, Predict: cli.PredictJobs,
+		JobArg:   true,
+		Synopsis: "List the runs of a job, with their results",
+		Description: `
 Lists the runs of a parameterized or periodic job, newest first: where each ran, how it ended, or what it is waiting
 for. A parameterized job keeps 100 finished runs unless it sets keep, and a periodic job keeps 10.
 
 For the output of a run, pass its name to 'cube task logs'.`,
-		example: "$ cube task runs resize",
-		flags:   read.declare,
-		run: readAndShow(&read, "listing the runs of %q",
-			func(ctx context.Context, s *session, c api.Cluster, args []string) ([]api.Run, error) {
-				return query(ctx, s, &read, func(ctx context.Context, q api.Query) ([]api.Run, api.ReadMeta, error) {
-					return c.JobRuns(ctx, args[0], q)
-				})
+		Example: "$ cube task runs resize",
+		Flags:   read.Declare,
+		Run: cli.ReadAndShow(&read, "listing the runs of %q",
+			func(ctx context.Context, s *cli.Session, c api.Cluster, args []string) ([]api.Run, error) {
+				return cli.Query(ctx, s, &read,
+					func(ctx context.Context, q api.Query) ([]api.Run, api.ReadMeta, error) {
+						return c.JobRuns(ctx, args[0], q)
+					})
 			}, printRuns),
 	}
 }
 
-func printRuns(s *session, f format, runs []api.Run) {
+func printRuns(s *cli.Session, f cli.Format, runs []api.Run) {
 	if len(runs) == 0 {
-		s.print("No runs. To start one, use 'cube task dispatch'\n")
+		s.Print("No runs. To start one, use 'cube task dispatch'\n")
 		return
 	}
 	counts := map[string]int{}
-	t := newTable("Name", "ID", "Status", "Node", "Exit", "Took", "Submitted", "Message")
-	t.colorColumn(2, s.style.state)
+	t := cli.NewTable("Name", "ID", "Status", "Node", "Exit", "Took", "Submitted", "Message")
+	t.ColorColumn(2, s.Style.State)
 	for _, r := range runs {
 		counts[r.Status]++
 		exit, took := "", ""
@@ -44,10 +47,10 @@ func printRuns(s *session, f format, runs []api.Run) {
 			exit = strconv.Itoa(*r.ExitCode)
 		}
 		if !r.StartedAt.IsZero() && !r.FinishedAt.Before(r.StartedAt) {
-			took = duration(r.FinishedAt.Sub(r.StartedAt))
+			took = cli.Duration(r.FinishedAt.Sub(r.StartedAt))
 		}
-		t.add(r.Name, r.ID, r.Status, r.Node, exit, took, f.ago(r.SubmittedAt), r.Message)
+		t.Add(r.Name, r.ID, r.Status, r.Node, exit, took, f.Ago(r.SubmittedAt), r.Message)
 	}
-	s.printTable(f, t)
-	s.print("\n" + countOf(len(runs), "run") + statusCounts(counts) + "\n")
+	s.PrintTable(f, t)
+	s.Print("\n" + cli.CountOf(len(runs), "run") + show.StatusCounts(counts) + "\n")
 }

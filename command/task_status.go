@@ -12,16 +12,18 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
+	"cube/command/cli"
+	"cube/command/show"
 )
 
-func newTaskStatus(m *Meta) *command {
-	var read readFlags
+func newTaskStatus(m *cli.Meta) *cli.Command {
+	var read cli.ReadFlags
 	var all bool
-	return &command{
-		meta: m, name: "task status", args: "[name]", max: 1, predict: predictJobs,
-		jobArg:   true,
-		synopsis: "List jobs, or show one job and its instances",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "task status", Args: "[name]", Max: 1, Predict: cli.PredictJobs,
+		JobArg:   true,
+		Synopsis: "List jobs, or show one job and its instances",
+		Description: `
 Lists all jobs, and the cluster's problems.
 
 Given a job name (or job/task), shows the job's instances, why any of them are not running, recent events, and the last
@@ -29,18 +31,18 @@ log lines of failing instances. Each instance is followed by the one it replaced
 all earlier instances are listed.
 
 If the cluster has no leader, the command shows the last known state and a warning.`,
-		example: `
+		Example: `
 $ cube task status
 $ cube task status web`,
-		flags: func(f *flag.FlagSet) {
-			read.declare(f)
+		Flags: func(f *flag.FlagSet) {
+			read.Declare(f)
 			f.BoolVar(&all, "all", false, "Also list previous runs of periodic and parameterized jobs.")
 		},
-		run: func(ctx context.Context, s *session, args []string) error {
-			if err := read.check(); err != nil {
+		Run: func(ctx context.Context, s *cli.Session, args []string) error {
+			if err := read.Check(); err != nil {
 				return err
 			}
-			cluster, err := s.cluster()
+			cluster, err := s.Cluster()
 			if err != nil {
 				return err
 			}
@@ -48,31 +50,31 @@ $ cube task status web`,
 				return jobDetail(ctx, s, cluster, &read, args[0])
 			}
 			var answered api.Query // If there is no leader, the next read must not wait for one again.
-			jobs, err := queryList(ctx, s, &read, cluster, api.CapRead,
+			jobs, err := cli.QueryList(ctx, s, &read, cluster, api.CapRead,
 				func(ctx context.Context, q api.Query) ([]*api.JobSummary, api.ReadMeta, error) {
 					answered = q
 					return cluster.ListJobs(ctx, q)
 				})
 			if err != nil {
-				return failed(err, "listing jobs")
+				return cli.Failed(err, "listing jobs")
 			}
-			jobs = s.jobsInNamespace(jobs)
-			if done, err := read.emit(s, jobs); done {
+			jobs = s.JobsInNamespace(jobs)
+			if done, err := read.Emit(s, jobs); done {
 				return err
 			}
 			shown := jobs
 			if !all {
-				shown = withoutEarlierRuns(jobs)
+				shown = show.WithoutEarlierRuns(jobs)
 			}
 			if len(jobs) == 0 {
 				if why := whyPreviewIsEmpty(ctx, s, cluster, answered); why != "" {
-					s.print(why)
+					s.Print(why)
 					return nil
 				}
 			}
-			printJobs(s, read.format(s), shown)
+			show.Jobs(s, read.Format(s), shown)
 			if n := len(jobs) - len(shown); n > 0 {
-				s.print("\n" + s.style.paint(faint, countOf(n, "earlier run")+" not shown. Use -all") + "\n")
+				s.Print("\n" + s.Style.Paint(cli.Faint, cli.CountOf(n, "earlier run")+" not shown. Use -all") + "\n")
 			}
 			printAllProblems(ctx, s, cluster, answered)
 			return nil
@@ -84,7 +86,7 @@ $ cube task status web`,
 const problemsWait = 10 * time.Second
 
 // printAllProblems prints the cluster's problems. If it can't get them, that is a problem too.
-func printAllProblems(ctx context.Context, s *session, cluster api.Cluster, q api.Query) {
+func printAllProblems(ctx context.Context, s *cli.Session, cluster api.Cluster, q api.Query) {
 	ctx, cancel := context.WithTimeout(ctx, problemsWait)
 	defer cancel()
 	status, _, err := cluster.ClusterStatus(ctx, q)
@@ -92,149 +94,151 @@ func printAllProblems(ctx context.Context, s *session, cluster api.Cluster, q ap
 		if ctx.Err() != nil {
 			err = fmt.Errorf("no answer within %s", problemsWait)
 		}
-		printProblems(s, []api.Problem{{Severity: api.SeverityWarning,
+		show.Problems(s, []api.Problem{{Severity: api.SeverityWarning,
 			Summary: "The cluster's problems are unknown",
 			Reason:  "Failed to read them: " + err.Error() + ".", Hint: "To try again, run 'cube cluster status'."}}, 0)
 		return
 	}
-	problems := slices.DeleteFunc(status.Problems, func(p api.Problem) bool { return p.Job != "" && !s.lists(p.Job) })
-	printProblems(s, problems, status.MoreProblems)
+	problems := slices.DeleteFunc(status.Problems, func(p api.Problem) bool { return p.Job != "" && !s.Lists(p.Job) })
+	show.Problems(s, problems, status.MoreProblems)
 }
 
 // jobReport is the -json and -t output for a single job.
 type jobReport struct {
 	*api.JobStatus
-	Usage  *api.UsageReport `json:",omitempty"`
-	Events []*api.EventView `json:",omitempty"` // the latest events, newest last
-	Output []lastOutput     `json:",omitempty"` // last output of failing instances
+	Usage  *api.UsageReport  `json:",omitempty"`
+	Events []*api.EventView  `json:",omitempty"` // the latest events, newest last
+	Output []show.LastOutput `json:",omitempty"` // last output of failing instances
 }
 
-func jobDetail(ctx context.Context, s *session, cluster api.Cluster, read *readFlags, name string) error {
-	job, task := splitName(name)
-	awaitUsage := readUsageAsync(ctx, s, cluster, api.UsageQuery{Jobs: []string{job}, Stale: read.stale})
+func jobDetail(ctx context.Context, s *cli.Session, cluster api.Cluster, read *cli.ReadFlags, name string) error {
+	job, task := cli.SplitName(name)
+	awaitUsage := show.ReadUsageAsync(ctx, s, cluster, api.UsageQuery{Jobs: []string{job}, Stale: read.Stale})
 	awaitTimeline := readTimelineAsync(ctx, s, cluster, read, job)
-	status, err := query(ctx, s, read, func(ctx context.Context, q api.Query) (*api.JobStatus, api.ReadMeta, error) {
-		status, meta, err := cluster.Job(ctx, job, q)
-		if err == nil {
-			status, err = status.OnlyTask(task)
-		}
-		return status, meta, err
-	})
+	status, err := cli.Query(ctx, s, read,
+		func(ctx context.Context, q api.Query) (*api.JobStatus, api.ReadMeta, error) {
+			status, meta, err := cluster.Job(ctx, job, q)
+			if err == nil {
+				status, err = status.OnlyTask(task)
+			}
+			return status, meta, err
+		})
 	if err != nil {
-		return failed(err, "reading the status of %q", name)
+		return cli.Failed(err, "reading the status of %q", name)
 	}
 	used, events := awaitUsage(), recent(filterByTask(awaitTimeline(), task))
-	current, _ := currentInstances(status)
-	failing, more := newestFailing(current, s.Now())
-	failing = append(failing, failedReleases(status, status.Job.Version)...)
-	outputs := readLastOutputs(ctx, cluster, failing)
-	if done, err := read.emit(s, jobReport{status, used.UsageReport, events, outputs}); done {
+	current, _ := show.CurrentInstances(status)
+	failing, more := show.NewestFailing(current, s.Now())
+	failing = append(failing, show.FailedReleases(status, status.Job.Version)...)
+	outputs := show.ReadLastOutputs(ctx, cluster, failing)
+	if done, err := read.Emit(s, jobReport{status, used.UsageReport, events, outputs}); done {
 		return err
 	}
-	f := read.format(s)
+	f := read.Format(s)
 	printJob(s, f, status, used)
 	if len(status.LostSecrets) > 0 {
-		s.section("Lost secrets")
-		s.print(printableLines(strings.Join(status.LostSecrets, "\n")) + "\n")
+		s.Section("Lost secrets")
+		s.Print(cli.PrintableLines(strings.Join(status.LostSecrets, "\n")) + "\n")
 	}
-	printRefusals(s, status.Refusals)
+	show.Refusals(s, status.Refusals)
 	problems := status.DataProblems
 	if p := status.Summary.WorkProblem; p != nil {
 		problems = append([]api.Problem{*p}, problems...)
 	}
-	printProblems(s, problems, 0)
-	printRecent(s, f, events)
-	printLastOutputs(s, outputs, more)
+	show.Problems(s, problems, 0)
+	show.RecentEvents(s, f, events)
+	show.LastOutputs(s, outputs, more)
 	seeAlso(s, name, len(outputs) > 0)
 	return nil
 }
 
-func printJob(s *session, f format, status *api.JobStatus, used usage) {
+func printJob(s *cli.Session, f cli.Format, status *api.JobStatus, used show.Usage) {
 	j, sum := status.Job, &status.Summary
-	var b block
-	b.add("Name", "%s", j.Name)
-	b.add("Type", "%s", j.Type)
-	b.add("Status", "%s", sum.Status)
-	b.add("Version", "%d", j.Version)
-	b.add("Priority", "%d", j.Priority)
-	b.add("Datacenters", "%s", orAny(j.Datacenters))
+	var b cli.Block
+	b.Add("Name", "%s", j.Name)
+	b.Add("Type", "%s", j.Type)
+	b.Add("Status", "%s", sum.Status)
+	b.Add("Version", "%d", j.Version)
+	b.Add("Priority", "%d", j.Priority)
+	b.Add("Datacenters", "%s", orAny(j.Datacenters))
 	if j.Parent != "" {
-		b.add("Parent", "%s", j.Parent)
+		b.Add("Parent", "%s", j.Parent)
 	}
 	if j.Dispatched != nil {
-		addDispatched(&b, j.Dispatched)
+		show.AddDispatched(&b, j.Dispatched)
 	}
 	addTokens(&b, j)
 	if j.Launches() {
-		b.add("Submitted", "%s", f.ago(j.SubmittedAt))
-		printChildJobs(s, f, &b, status)
+		b.Add("Submitted", "%s", f.Ago(j.SubmittedAt))
+		show.ChildJobs(s, f, &b, status)
 		return
 	}
 	switch {
 	case j.Run.Queued:
-		b.add("Progress", "%s", printable(status.Readiness.Summary))
+		b.Add("Progress", "%s", cli.Printable(status.Readiness.Summary))
 	case j.IsArray() && !j.Stopped:
-		b.add("Progress", "%s", arrayProgress(sum))
+		b.Add("Progress", "%s", show.ArrayProgress(sum))
 	default:
-		b.add("Running", "%s", runningOf(sum))
+		b.Add("Running", "%s", show.RunningOf(sum))
 	}
 	if wording.ShowsHealth(status) {
-		b.add("Healthy", "%d/%d", sum.Healthy, sum.Desired-sum.Counts.Complete)
+		b.Add("Healthy", "%d/%d", sum.Healthy, sum.Desired-sum.Counts.Complete)
 	}
-	b.add("Submitted", "%s", f.ago(j.SubmittedAt))
-	addAddresses(&b, status)
-	addHostAccess(&b, status.Job)
-	s.print(b.render(s.style))
+	b.Add("Submitted", "%s", f.Ago(j.SubmittedAt))
+	show.AddAddresses(&b, status)
+	show.AddHostAccess(&b, status.Job)
+	s.Print(b.Render(s.Style))
 
 	if e := status.Evaluation; e != nil && !j.Stopped {
-		lines := explainAt(e.Explanations, f.now)
+		lines := show.ExplanationsAt(e.Explanations, f.Now)
 		if e.Status == api.EvalFailed {
-			lines = append(lines, "The scheduler failed: "+printable(wording.Reason(e.Message)))
+			lines = append(lines, "The scheduler failed: "+cli.Printable(wording.Reason(e.Message)))
 		}
 		if len(lines) > 0 {
-			s.section("Not placed")
-			s.print(strings.Join(lines, "\n") + "\n")
+			s.Section("Not placed")
+			s.Print(strings.Join(lines, "\n") + "\n")
 		}
 	}
 	if d := status.Deployment; d != nil {
-		s.section(fmt.Sprintf("Deployment %s: %s", f.id(d.ID), d.Status))
+		s.Section(fmt.Sprintf("Deployment %s: %s", f.ID(d.ID), d.Status))
 		if d.Status != api.DeploymentSuccessful {
-			printDeploymentTasks(s, f, d)
+			show.DeploymentTasks(s, f, d)
 		}
 		if d.Reason != "" {
-			s.print(printable(d.Reason) + "\n")
+			s.Print(cli.Printable(d.Reason) + "\n")
 		}
 	}
-	printReleases(s, f, status.Releases)
+	show.Releases(s, f, status.Releases)
 	printAutoscaling(s, f, status.Autoscaling)
 	shown, hidden := status.Allocations, 0
-	if !f.verbose {
-		shown, hidden = currentInstances(status)
+	if !f.Verbose {
+		shown, hidden = show.CurrentInstances(status)
 	}
-	used.job = j
-	for _, task := range tasksOf(shown) {
-		s.section("Instances of " + printable(task))
-		instances := instancesOf(shown, task)
-		printInstances(s, f, instances, showsHealth(j.Task(task), instances), used)
+	used.Job = j
+	for _, task := range show.TasksOf(shown) {
+		s.Section("Instances of " + cli.Printable(task))
+		instances := show.InstancesOf(shown, task)
+		show.Instances(s, f, instances, show.HasHealthColumn(j.Task(task), instances), used)
 	}
-	for _, note := range used.notes() {
-		s.print(note + "\n")
+	for _, note := range used.Notes() {
+		s.Print(note + "\n")
 	}
 	if hidden > 0 {
-		s.print("\n" +
-			s.style.paint(faint, countOf(hidden, "earlier instance")+" not shown. Use -verbose to list all") + "\n")
+		s.Print("\n" +
+			s.Style.Paint(cli.Faint, cli.CountOf(hidden, "earlier instance")+" not shown. Use -verbose to list all") +
+			"\n")
 	}
 }
 
-func printAutoscaling(s *session, f format, tasks []api.AutoscaleStatus) {
+func printAutoscaling(s *cli.Session, f cli.Format, tasks []api.AutoscaleStatus) {
 	for _, t := range tasks {
-		s.section("Autoscaling for " + printable(t.Task))
-		var b block
-		b.add("Policy", "%s", t.Policy)
+		s.Section("Autoscaling for " + cli.Printable(t.Task))
+		var b cli.Block
+		b.Add("Policy", "%s", t.Policy)
 		if t.Decision != "" {
-			b.add("Last decision", "%s, %s", t.Decision, f.ago(t.DecidedAt))
+			b.Add("Last decision", "%s, %s", t.Decision, f.Ago(t.DecidedAt))
 		}
-		s.print(b.render(s.style))
+		s.Print(b.Render(s.Style))
 	}
 }
 
@@ -247,20 +251,20 @@ func orAny(names []string) string {
 
 // readTimelineAsync fetches the job's timeline in the background and returns a function that waits for the result. The
 // result is nil on error.
-func readTimelineAsync(ctx context.Context, s *session, cluster api.Cluster, read *readFlags,
+func readTimelineAsync(ctx context.Context, s *cli.Session, cluster api.Cluster, read *cli.ReadFlags,
 	job string) func() []*api.EventView {
 	var events []*api.EventView
 	var g errgroup.Group
 	g.Go(func() (err error) {
-		events, _, err = cluster.JobTimeline(ctx, job, api.Query{Stale: read.stale})
-		if leaderUnavailable(err) && !read.stale {
+		events, _, err = cluster.JobTimeline(ctx, job, api.Query{Stale: read.Stale})
+		if cli.LeaderUnavailable(err) && !read.Stale {
 			events, _, err = cluster.JobTimeline(ctx, job, api.Query{Stale: true})
 		}
 		return err
 	})
 	return func() []*api.EventView {
 		if err := g.Wait(); err != nil {
-			s.warnIfUnknown("the recent events", err)
+			s.WarnIfUnknown("the recent events", err)
 			return nil
 		}
 		return events
@@ -273,22 +277,22 @@ func recent(events []*api.EventView) []*api.EventView {
 }
 
 // seeAlso suggests related commands for a job or task.
-func seeAlso(s *session, name string, logs bool) {
+func seeAlso(s *cli.Session, name string, logs bool) {
 	commands := []string{"explain", "timeline"}
 	if logs {
 		commands = append(commands, "logs")
 	}
 	for i, c := range commands {
-		commands[i] = "cube task " + c + " " + s.hintName(name)
+		commands[i] = "cube task " + c + " " + s.HintName(name)
 	}
-	s.print("\n" + s.style.paint(faint, printable("See also: "+strings.Join(commands, ", "))) + "\n")
+	s.Print("\n" + s.Style.Paint(cli.Faint, cli.Printable("See also: "+strings.Join(commands, ", "))) + "\n")
 }
 
 // addTokens adds the tasks that may use the API to b.
-func addTokens(b *block, j *api.Job) {
+func addTokens(b *cli.Block, j *api.Job) {
 	for _, t := range j.Tasks {
 		if t.API != nil {
-			b.add("API role", "%s, for task %s", t.API.Role, t.Name)
+			b.Add("API role", "%s, for task %s", t.API.Role, t.Name)
 		}
 	}
 }

@@ -7,62 +7,64 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/command/cli"
+	"cube/command/show"
 )
 
-func newTaskTimeline(m *Meta) *command {
-	var read readFlags
+func newTaskTimeline(m *cli.Meta) *cli.Command {
+	var read cli.ReadFlags
 	var last int
-	return &command{
-		meta: m, name: "task timeline", args: "<name>", min: 1, max: 1, predict: predictJobs,
-		jobArg:   true,
-		synopsis: "Show what happened to a job, and why",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "task timeline", Args: "<name>", Min: 1, Max: 1, Predict: cli.PredictJobs,
+		JobArg:   true,
+		Synopsis: "Show what happened to a job, and why",
+		Description: `
 Shows a job's history, oldest first: new versions and who submitted them, where and why instances were placed,
 restarts, failures, lost nodes and stops. Repeated events are combined into one line that shows when they last
 occurred. For a periodic or parameterized job, shows its runs. With job/task, shows only the instances of that task.
 
 The servers store the last 100 entries for each job.`,
-		example: `
+		Example: `
 $ cube task timeline web
 $ cube task timeline -n 10 shop/web`,
-		flags: func(f *flag.FlagSet) {
-			read.declare(f)
+		Flags: func(f *flag.FlagSet) {
+			read.Declare(f)
 			f.IntVar(&last, "n", 50, "Number of `lines` to show, or -1 for all.")
 		},
-		run: func(ctx context.Context, s *session, args []string) error {
-			if err := read.check(); err != nil {
+		Run: func(ctx context.Context, s *cli.Session, args []string) error {
+			if err := read.Check(); err != nil {
 				return err
 			}
 			if last < -1 || last == 0 {
 				return errors.New("-n must be a non-negative integer, or -1 for all")
 			}
-			cluster, err := s.cluster()
+			cluster, err := s.Cluster()
 			if err != nil {
 				return err
 			}
-			job, task := splitName(args[0])
-			events, err := query(ctx, s, &read, func(ctx context.Context, q api.Query) ([]*api.EventView,
+			job, task := cli.SplitName(args[0])
+			events, err := cli.Query(ctx, s, &read, func(ctx context.Context, q api.Query) ([]*api.EventView,
 				api.ReadMeta, error) {
 				return cluster.JobTimeline(ctx, job, q)
 			})
 			if err != nil {
-				return failed(err, "reading the timeline of %q", args[0])
+				return cli.Failed(err, "reading the timeline of %q", args[0])
 			}
 			events = filterByTask(events, task)
 			if last >= 0 {
 				events = events[max(0, len(events)-last):]
 			}
-			if done, err := read.emit(s, events); done {
+			if done, err := read.Emit(s, events); done {
 				return err
 			}
 			if len(events) == 0 {
-				s.print("No events\n")
+				s.Print("No events\n")
 			}
 			var out strings.Builder
 			for _, e := range events {
-				out.WriteString(timelineLine(e, read.format(s)) + "\n")
+				out.WriteString(show.TimelineLine(e, read.Format(s)) + "\n")
 			}
-			s.print(out.String())
+			s.Print(out.String())
 			return nil
 		},
 	}

@@ -13,35 +13,37 @@ import (
 	tea "charm.land/bubbletea/v2"
 
 	"cube/api"
+	"cube/command/cli"
+	"cube/command/show"
 )
 
-func newTop(m *Meta) *command {
+func newTop(m *cli.Meta) *cli.Command {
 	var o topOptions
-	return &command{
-		meta: m, name: "top",
-		namespaced: true,
-		synopsis:   "Show live resource usage for nodes and jobs",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "top",
+		Namespaced: true,
+		Synopsis:   "Show live resource usage for nodes and jobs",
+		Description: `
 Shows the CPU and memory usage of all nodes and jobs, updated every two seconds.
 
 Keys: up and down (or k and j) select a row, Tab switches between the tables, Enter shows the instances of a node or
 job, Esc goes back. n, c and m sort by name, CPU and memory. q quits.
 
 -once, -json and -t print the current state and exit. They work without a terminal.`,
-		example: `
+		Example: `
 $ cube top
 $ cube top -once -sort memory
 $ cube top -job web`,
-		flags: o.declare,
-		run: func(ctx context.Context, s *session, _ []string) error {
+		Flags: o.declare,
+		Run: func(ctx context.Context, s *cli.Session, _ []string) error {
 			if err := o.check(); err != nil {
 				return err
 			}
-			cluster, err := s.cluster()
+			cluster, err := s.Cluster()
 			if err != nil {
 				return err
 			}
-			o.job, err = s.qualify(o.job)
+			o.job, err = s.Qualify(o.job)
 			if err != nil {
 				return err
 			}
@@ -49,11 +51,11 @@ $ cube top -job web`,
 			if err != nil {
 				return err
 			}
-			if o.once || o.read.json || o.read.parsed != nil {
+			if o.once || o.read.JSON || o.read.Parsed != nil {
 				return topOnce(ctx, s, cluster, &o, scope)
 			}
-			if !s.isTerminal() {
-				return failed(errors.New("standard output is not a terminal. Use -once instead"),
+			if !s.IsTerminal() {
+				return cli.Failed(errors.New("standard output is not a terminal. Use -once instead"),
 					"starting the live view")
 			}
 			return watchTop(ctx, s, newTopModel(ctx, s, cluster, scope, o.order))
@@ -66,7 +68,7 @@ type topOptions struct {
 	once      bool
 	order     string
 	node, job string
-	read      readFlags
+	read      cli.ReadFlags
 }
 
 func (o *topOptions) declare(f *flag.FlagSet) {
@@ -74,7 +76,7 @@ func (o *topOptions) declare(f *flag.FlagSet) {
 	f.StringVar(&o.order, "sort", byName, "Sort by this `column`: name, cpu or memory.")
 	f.StringVar(&o.node, "node", "", "Show the instances on this `node`.")
 	f.StringVar(&o.job, "job", "", "Show instances for this `job`.")
-	o.read.declareData(f)
+	o.read.DeclareData(f)
 }
 
 func (o *topOptions) check() error {
@@ -84,7 +86,7 @@ func (o *topOptions) check() error {
 	case o.node != "" && o.job != "":
 		return errors.New("-node cannot be combined with -job")
 	}
-	return o.read.check()
+	return o.read.Check()
 }
 
 // scope returns the initial view selected by the flags. It fails if the node or job doesn't exist.
@@ -96,17 +98,17 @@ func (o *topOptions) scope(ctx context.Context, cluster api.Cluster) (topScope, 
 			err = api.Errorf(api.CodeNotFound, "job %.80q not found", o.job)
 		}
 		if err != nil {
-			return topScope{}, failed(err, "reading job %q", o.job)
+			return topScope{}, cli.Failed(err, "reading job %q", o.job)
 		}
 		return topScope{job: o.job}, nil
 	case o.node != "":
-		id, err := resolveNode(ctx, cluster, o.node)
+		id, err := cli.ResolveNode(ctx, cluster, o.node)
 		if err != nil {
-			return topScope{}, failed(err, "reading node %q", o.node)
+			return topScope{}, cli.Failed(err, "reading node %q", o.node)
 		}
 		n, _, err := cluster.Node(ctx, id, api.Query{})
 		if err != nil {
-			return topScope{}, failed(err, "reading node %q", o.node)
+			return topScope{}, cli.Failed(err, "reading node %q", o.node)
 		}
 		return topScope{node: n.ID, name: n.Name}, nil
 	}
@@ -114,18 +116,18 @@ func (o *topOptions) scope(ctx context.Context, cluster api.Cluster) (topScope, 
 }
 
 // topOnce prints the current state.
-func topOnce(ctx context.Context, s *session, cluster api.Cluster, o *topOptions, scope topScope) error {
+func topOnce(ctx context.Context, s *cli.Session, cluster api.Cluster, o *topOptions, scope topScope) error {
 	var d topData
 	var err error
 	d.Nodes, _, err = cluster.ListNodes(ctx, api.Query{})
 	if err != nil {
-		return failed(err, "listing nodes")
+		return cli.Failed(err, "listing nodes")
 	}
 	d.Jobs, _, err = cluster.ListJobs(ctx, api.Query{})
 	if err != nil {
-		return failed(err, "listing jobs")
+		return cli.Failed(err, "listing jobs")
 	}
-	d.Jobs = s.jobsInNamespace(d.Jobs)
+	d.Jobs = s.JobsInNamespace(d.Jobs)
 	var q api.UsageQuery
 	switch {
 	case scope.isCluster():
@@ -135,22 +137,22 @@ func topOnce(ctx context.Context, s *session, cluster api.Cluster, o *topOptions
 	default:
 		d.Instances, _, err = instancesIn(ctx, cluster, scope, 0)
 		if err != nil {
-			return failed(err, "listing instances for %q", scope.job+scope.name)
+			return cli.Failed(err, "listing instances for %q", scope.job+scope.name)
 		}
 		q = scope.usage()
 	}
 	if len(q.Jobs)+len(q.Nodes) > 0 {
-		d.Usage = readUsage(ctx, cluster, q).UsageReport
+		d.Usage = show.ReadUsage(ctx, cluster, q).UsageReport
 	}
-	if done, err := o.read.emit(s, &d); done {
+	if done, err := o.read.Emit(s, &d); done {
 		return err
 	}
-	s.print(d.summary() + "\n")
-	for _, t := range d.tables(format{now: s.Now()}, scope, o.order) {
-		s.print("\n" + strings.Join(t.lines(s.style, 0, 0, len(t.rows), ""), "\n") + "\n")
+	s.Print(d.summary() + "\n")
+	for _, t := range d.tables(cli.Format{Now: s.Now()}, scope, o.order) {
+		s.Print("\n" + strings.Join(t.lines(s.Style, 0, 0, len(t.rows), ""), "\n") + "\n")
 	}
-	for _, note := range (usage{UsageReport: d.Usage}).notes() {
-		s.print(note + "\n")
+	for _, note := range (show.Usage{UsageReport: d.Usage}).Notes() {
+		s.Print(note + "\n")
 	}
 	return nil
 }
@@ -167,12 +169,12 @@ func instancesIn(ctx context.Context, cluster api.Cluster, p topScope, index uin
 }
 
 // watchTop shows the live view until the user quits.
-func watchTop(ctx context.Context, s *session, model *topModel) error {
+func watchTop(ctx context.Context, s *cli.Session, model *topModel) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	model.ctx = ctx
 	environment := s.Environ()
-	if !s.style.colors {
+	if !s.Style.Colors {
 		environment = append(environment, "NO_COLOR=1")
 	}
 	program := tea.NewProgram(model, tea.WithContext(ctx), tea.WithInput(s.Stdin), tea.WithOutput(fileOf(s.Stdout)),
@@ -181,14 +183,14 @@ func watchTop(ctx context.Context, s *session, model *topModel) error {
 	cancel()
 	model.reading.close()
 	if err != nil && ctx.Err() == nil {
-		return failed(err, "starting the live view")
+		return cli.Failed(err, "starting the live view")
 	}
 	return nil
 }
 
 // fileOf unwraps w to the underlying file, which bubbletea needs to track the terminal size.
 func fileOf(w io.Writer) io.Writer {
-	w = unguarded(w)
+	w = cli.Unguarded(w)
 	if c, ok := w.(*checkedWriter); ok {
 		w = c.Writer
 	}

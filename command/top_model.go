@@ -10,6 +10,8 @@ import (
 	"github.com/charmbracelet/x/ansi"
 
 	"cube/api"
+	"cube/command/cli"
+	"cube/command/show"
 	"cube/internal/lib/signal"
 )
 
@@ -23,7 +25,7 @@ const (
 // topModel is the bubbletea model for cube top. Its methods are called from a single goroutine. API requests run as
 // background commands and deliver their results as messages.
 type topModel struct {
-	*session
+	*cli.Session
 	ctx     context.Context // canceled when the program exits
 	cluster api.Cluster
 	reading readers
@@ -63,8 +65,8 @@ func (r *readers) close() {
 	r.group.Wait()
 }
 
-func newTopModel(ctx context.Context, s *session, cluster api.Cluster, p topScope, order string) *topModel {
-	m := &topModel{session: s, ctx: ctx, cluster: cluster, scope: p, order: order}
+func newTopModel(ctx context.Context, s *cli.Session, cluster api.Cluster, p topScope, order string) *topModel {
+	m := &topModel{Session: s, ctx: ctx, cluster: cluster, scope: p, order: order}
 	m.width, m.height, _ = s.Size()
 	return m
 }
@@ -131,7 +133,7 @@ func (m *topModel) readNodes(after time.Duration, index uint64) tea.Cmd {
 func (m *topModel) readJobs(after time.Duration, index uint64) tea.Cmd {
 	return m.inBackground(after, func(ctx context.Context) tea.Msg {
 		jobs, meta, err := m.cluster.ListJobs(ctx, api.Query{Index: index})
-		return jobsRead{m.jobsInNamespace(jobs), meta.Index, err}
+		return jobsRead{m.JobsInNamespace(jobs), meta.Index, err}
 	})
 }
 
@@ -164,7 +166,7 @@ func (m *topModel) measure(again bool) tea.Cmd {
 			}
 		}
 		if len(q.Jobs)+len(q.Nodes) > 0 {
-			f.usage = readUsage(ctx, m.cluster, q).UsageReport
+			f.usage = show.ReadUsage(ctx, m.cluster, q).UsageReport
 		}
 		return f
 	})
@@ -277,7 +279,7 @@ func (m *topModel) enter(p topScope) tea.Cmd {
 }
 
 func (m *topModel) tables() []*topTable {
-	return m.data.tables(format{now: m.Now()}, m.scope, m.order)
+	return m.data.tables(cli.Format{Now: m.Now()}, m.scope, m.order)
 }
 
 // instanceTableIndex is the instance table's index in topModel.selected.
@@ -364,13 +366,13 @@ func (m *topModel) screen() []string {
 		if at := m.index(tables[i], i); i == m.table && at >= 0 {
 			selected = tables[i].rows[at].key
 		}
-		lines = append(lines, tables[i].lines(m.style, m.width, s.first, s.rows, selected)...)
+		lines = append(lines, tables[i].lines(m.Style, m.width, s.first, s.rows, selected)...)
 		lines = append(lines, "")
 	}
 	foot := "q quit  Enter show instances  Esc back  Tab next table  n c m sort by name, CPU, memory (now: " + m.order +
 		")"
 	if m.lastError != "" {
-		foot = printable(m.lastError)
+		foot = cli.Printable(m.lastError)
 	}
 	for len(lines) < m.height-1 {
 		lines = append(lines, "")

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/command/cli"
+	"cube/command/show"
 )
 
 // topData holds all the data displayed by 'cube top'. It is also used as the -json output.
@@ -69,19 +71,19 @@ func (t *topTable) sort(order string) {
 }
 
 // lines renders the title, header and given rows, with a marker next to the selected row.
-func (t *topTable) lines(s style, width, first, rows int, selected string) []string {
-	plain := newTable(t.columns...)
-	plain.blank = unknownValue
-	plain.colorColumn(t.state, s.state)
+func (t *topTable) lines(s cli.Style, width, first, rows int, selected string) []string {
+	plain := cli.NewTable(t.columns...)
+	plain.Blank = show.UnknownValue
+	plain.ColorColumn(t.state, s.State)
 	for _, r := range t.rows {
-		plain.add(r.cells...)
+		plain.Add(r.cells...)
 	}
-	text := strings.Split(strings.TrimRight(plain.render(s, max(0, width-2)), "\n"), "\n")
-	title := fmt.Sprintf("%s (%d)", printable(t.title), len(t.rows))
+	text := strings.Split(strings.TrimRight(plain.Render(s, max(0, width-2)), "\n"), "\n")
+	title := fmt.Sprintf("%s (%d)", cli.Printable(t.title), len(t.rows))
 	if rows < len(t.rows) {
-		title = fmt.Sprintf("%s (%d to %d of %d)", printable(t.title), first+1, first+rows, len(t.rows))
+		title = fmt.Sprintf("%s (%d to %d of %d)", cli.Printable(t.title), first+1, first+rows, len(t.rows))
 	}
-	out := []string{s.heading(title), "  " + text[0]}
+	out := []string{s.Heading(title), "  " + text[0]}
 	for i := first; i < min(first+rows, len(t.rows)); i++ {
 		mark := "  "
 		if t.rows[i].key == selected && selected != "" {
@@ -93,10 +95,10 @@ func (t *topTable) lines(s style, width, first, rows int, selected string) []str
 }
 
 // tables returns the tables to display for the given scope.
-func (d *topData) tables(f format, p topScope, order string) []*topTable {
-	used := usage{}
+func (d *topData) tables(f cli.Format, p topScope, order string) []*topTable {
+	used := show.Usage{}
 	if d.Usage != nil {
-		used = newUsage(d.Usage)
+		used = show.NewUsage(d.Usage)
 	}
 	var all []*topTable
 	if p.isCluster() {
@@ -110,12 +112,12 @@ func (d *topData) tables(f format, p topScope, order string) []*topTable {
 	return all
 }
 
-func (d *topData) nodeTable(f format) *topTable {
+func (d *topData) nodeTable(f cli.Format) *topTable {
 	t := &topTable{title: "Nodes", state: 1, columns: []string{"Node", "Status", "CPU Used", "CPU Reserved",
 		"Memory Used", "Memory Reserved", "Running", "Last Contact"}}
 	for _, n := range d.Nodes {
 		row := topRow{key: n.ID, target: topScope{node: n.ID, name: n.Name}}
-		cpu, memory := unknownValue, unknownValue
+		cpu, memory := show.UnknownValue, show.UnknownValue
 		if n.Load != nil {
 			row.cpu, row.memory = n.Load.CPU, n.Load.Memory
 			cpu, memory = api.FormatCPU(n.Load.CPU), api.FormatMiB(n.Load.Memory)
@@ -124,43 +126,43 @@ func (d *topData) nodeTable(f format) *topTable {
 		if n.Ineligible && n.Status == api.NodeReady {
 			status = "ineligible"
 		}
-		row.cells = []string{n.Name, status, cpu, cpuShare(n.Held.CPU, n.Resources.CPU), memory,
-			mibShare(n.Held.Memory, n.Resources.Memory), strconv.Itoa(n.Running), f.ago(n.LastContact)}
+		row.cells = []string{n.Name, status, cpu, cli.CPUShare(n.Held.CPU, n.Resources.CPU), memory,
+			cli.MiBShare(n.Held.Memory, n.Resources.Memory), strconv.Itoa(n.Running), f.Ago(n.LastContact)}
 		t.rows = append(t.rows, row)
 	}
 	return t
 }
 
-func (d *topData) jobTable(used usage) *topTable {
-	sums := map[string]*usageSum{}
-	for _, i := range used.byAlloc {
+func (d *topData) jobTable(used show.Usage) *topTable {
+	sums := map[string]*show.UsageSum{}
+	for _, i := range used.ByAlloc {
 		s := sums[i.Job]
 		if s == nil {
-			s = &usageSum{}
+			s = &show.UsageSum{}
 			sums[i.Job] = s
 		}
-		s.measured++
-		s.used = s.used.Add(api.Resources{CPU: i.CPU, Memory: i.Memory})
-		s.reserved = s.reserved.Add(api.Resources{CPU: i.Reserved.CPU, Memory: i.Reserved.Memory})
+		s.Measured++
+		s.Used = s.Used.Add(api.Resources{CPU: i.CPU, Memory: i.Memory})
+		s.Reserved = s.Reserved.Add(api.Resources{CPU: i.Reserved.CPU, Memory: i.Reserved.Memory})
 	}
 	t := &topTable{title: "Jobs", state: 2, columns: []string{"Job", "Type", "Status", "Running", "CPU", "Memory"}}
 	for _, j := range d.Jobs {
 		row := topRow{key: j.Name, target: topScope{job: j.Name}}
-		cpu, memory := unknownValue, unknownValue
+		cpu, memory := show.UnknownValue, show.UnknownValue
 		if s := sums[j.Name]; s != nil {
-			row.cpu, row.memory = s.used.CPU, s.used.Memory
-			cpu, memory = cpuShare(s.used.CPU, s.reserved.CPU), mibShare(s.used.Memory, s.reserved.Memory)
-			if s.measured < j.Counts.Running {
-				cpu += fmt.Sprintf(" (%d of %d)", s.measured, j.Counts.Running)
+			row.cpu, row.memory = s.Used.CPU, s.Used.Memory
+			cpu, memory = cli.CPUShare(s.Used.CPU, s.Reserved.CPU), cli.MiBShare(s.Used.Memory, s.Reserved.Memory)
+			if s.Measured < j.Counts.Running {
+				cpu += fmt.Sprintf(" (%d of %d)", s.Measured, j.Counts.Running)
 			}
 		}
-		row.cells = []string{j.Name, string(j.Type), j.Status, runningOf(j), cpu, memory}
+		row.cells = []string{j.Name, string(j.Type), j.Status, show.RunningOf(j), cpu, memory}
 		t.rows = append(t.rows, row)
 	}
 	return t
 }
 
-func (d *topData) instanceTable(f format, used usage, p topScope) *topTable {
+func (d *topData) instanceTable(f cli.Format, used show.Usage, p topScope) *topTable {
 	t := &topTable{title: "Instances of " + p.job, state: 3,
 		columns: []string{"Instance", "ID", "Node", "Status", "Health", "CPU", "Memory", "Restarts", "Age", "Address"}}
 	if p.job == "" {
@@ -174,11 +176,12 @@ func (d *topData) instanceTable(f format, used usage, p topScope) *topTable {
 		}
 		seen[a.SlotKey()] = true
 		row := topRow{key: a.ID}
-		if i := used.byAlloc[a.ID]; i != nil {
+		if i := used.ByAlloc[a.ID]; i != nil {
 			row.cpu, row.memory = i.CPU, i.Memory
 		}
-		row.cells = []string{a.Name, f.id(a.ID), a.NodeName, statusOf(a), healthOf(a), used.cpu(a), used.memory(a),
-			strconv.Itoa(a.Restarts), f.ago(a.CreatedAt), addresses(a)}
+		row.cells = []string{a.Name, f.ID(a.ID), a.NodeName, show.StatusOf(a), show.HealthOf(a), used.CPU(a),
+			used.Memory(a),
+			strconv.Itoa(a.Restarts), f.Ago(a.CreatedAt), show.Addresses(a)}
 		t.rows = append(t.rows, row)
 	}
 	return t
@@ -200,7 +203,7 @@ func (d *topData) summary() string {
 		}
 	}
 	return fmt.Sprintf("%d of %s ready, %s running in %s; CPU %s used, %s reserved; memory %s used, %s reserved",
-		ready, countOf(len(d.Nodes), "node"), countOf(running, "instance"), countOf(len(d.Jobs), "job"),
-		cpuShare(used.CPU, total.CPU), api.FormatCPU(held.CPU), mibShare(used.Memory, total.Memory),
+		ready, cli.CountOf(len(d.Nodes), "node"), cli.CountOf(running, "instance"), cli.CountOf(len(d.Jobs), "job"),
+		cli.CPUShare(used.CPU, total.CPU), api.FormatCPU(held.CPU), cli.MiBShare(used.Memory, total.Memory),
 		api.FormatMiB(held.Memory))
 }

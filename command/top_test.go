@@ -13,6 +13,7 @@ import (
 	"github.com/creack/pty"
 
 	"cube/api"
+	"cube/command/cli"
 )
 
 func TestTopOnce(t *testing.T) {
@@ -37,7 +38,7 @@ func TestTopOnce(t *testing.T) {
 // topModelFor returns a model that shows the cluster's data on a terminal of the given size.
 func topModelFor(t *testing.T, c *sample, p *terminal, columns, rows int) *topModel {
 	t.Helper()
-	m := newTopModel(t.Context(), &session{Meta: p.meta}, c, topScope{}, byName)
+	m := newTopModel(t.Context(), &cli.Session{Meta: p.meta}, c, topScope{}, byName)
 	m.Update(tea.WindowSizeMsg{Width: columns, Height: rows})
 	nodes, _, _ := c.ListNodes(t.Context(), api.Query{})
 	jobs, _, _ := c.ListJobs(t.Context(), api.Query{})
@@ -198,7 +199,7 @@ func TestTopOnATerminal(t *testing.T) {
 		}
 		c := newSample()
 		populated(c)
-		m := newMeta(tty, tty, tty)
+		m := cli.NewMeta(tty, tty, tty)
 		m.Getenv = func(name string) string {
 			return map[string]string{"NO_COLOR": noColor, "TERM": "xterm-256color"}[name]
 		}

@@ -16,6 +16,7 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
+	"cube/command/cli"
 	"cube/internal/lib/httpio"
 	"cube/website"
 )
@@ -63,12 +64,12 @@ func (p *uiProxy) run(ctx context.Context, l net.Listener, warnings io.Writer, s
 	started()
 	select {
 	case err := <-stopped:
-		return failed(err, "serving the web UI")
+		return cli.Failed(err, "serving the web UI")
 	case <-ctx.Done():
 	}
 	// Open tabs keep reconnecting, and would send their token to the next program that uses the port.
 	if err := p.signOut(context.WithoutCancel(ctx)); err != nil {
-		fmt.Fprintf(warnings, "Warning: failed to sign out (%s). Close all web UI tabs\n", printable(err.Error()))
+		fmt.Fprintf(warnings, "Warning: failed to sign out (%s). Close all web UI tabs\n", cli.Printable(err.Error()))
 	}
 	return nil
 }

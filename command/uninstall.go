@@ -13,6 +13,7 @@ import (
 	"cube/agent"
 	"cube/api"
 	"cube/api/rest"
+	"cube/command/cli"
 )
 
 // uninstaller holds the flags and the plan of 'cube uninstall'.
@@ -25,14 +26,14 @@ type uninstaller struct {
 	last    bool        // the cluster ends with this server
 }
 
-func newUninstallCommand(m *Meta) runner {
+func newUninstallCommand(m *cli.Meta) cli.Runner {
 	var u uninstaller
-	var read readFlags
+	var read cli.ReadFlags
 	var dataDir string
-	return &command{
-		meta: m, name: "uninstall", offline: true, readsInput: true,
-		synopsis: "Remove Cube from this machine",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "uninstall", Offline: true, ReadsInput: true,
+		Synopsis: "Remove Cube from this machine",
+		Description: `
 Lists what the agent has added to this machine, asks, and then removes it: the service, instances, images, networks,
 firewall rules, the tunnel, the edge process and the state. A server first leaves its cluster. The program and its
 configuration files stay. So do the volumes and their trash, except for those that you name with -accept-loss.
@@ -40,36 +41,36 @@ configuration files stay. So do the volumes and their trash, except for those th
 If the cluster has other nodes, run 'cube node drain' first, so that the instances move without downtime.
 
 With -json, the command only prints what it has found.`,
-		example: `
+		Example: `
 $ cube uninstall
 $ cube uninstall -accept-loss data_db -yes`,
-		flags: func(f *flag.FlagSet) {
-			read.declareData(f)
+		Flags: func(f *flag.FlagSet) {
+			read.DeclareData(f)
 			f.StringVar(&dataDir, "data-dir", "", "The agent's data `directory`, if it is not the default one.")
-			f.Func("accept-loss", "`Name` of a volume to delete for good. Can be repeated.", appendNames(&u.losses))
+			f.Func("accept-loss", "`Name` of a volume to delete for good. Can be repeated.", cli.AppendNames(&u.losses))
 			f.BoolVar(&u.force, "force", false, "Continue even if the cluster needs this server, or Docker is down.")
 			f.BoolVar(&u.yes, "yes", false, "Do not ask for confirmation.")
 		},
-		run: func(ctx context.Context, s *session, _ []string) (err error) {
-			err = read.check()
+		Run: func(ctx context.Context, s *cli.Session, _ []string) (err error) {
+			err = read.Check()
 			if err == nil {
 				u.Installation, err = agent.FindInstallation(ctx, dataDir)
 			}
 			if err == nil {
-				if printed, err := read.emit(s, u.Installation); printed || err != nil {
+				if printed, err := read.Emit(s, u.Installation); printed || err != nil {
 					return err
 				}
 				err = u.run(ctx, s)
 			}
 			if err != nil {
-				return failed(err, "removing Cube")
+				return cli.Failed(err, "removing Cube")
 			}
 			return nil
 		},
 	}
 }
 
-func (u *uninstaller) run(ctx context.Context, s *session) error {
+func (u *uninstaller) run(ctx context.Context, s *cli.Session) error {
 	err := u.planServer(ctx)
 	if err == nil && u.DockerProblem != "" {
 		err = fmt.Errorf("cannot look for containers: %s", u.DockerProblem)
@@ -81,10 +82,10 @@ func (u *uninstaller) run(ctx context.Context, s *session) error {
 		return err
 	}
 	u.printPlan(s)
-	if err := s.confirm(u.yes, "Remove Cube from this machine?"); err != nil {
+	if err := s.Confirm(u.yes, "Remove Cube from this machine?"); err != nil {
 		return err
 	}
-	announce := func(step string) { s.print("==> " + step + "\n") }
+	announce := func(step string) { s.Print("==> " + step + "\n") }
 	if u.leaving != nil {
 		announce("Leaving the cluster")
 		if err := u.leaving.Leave(ctx); err != nil && !u.force {
@@ -144,9 +145,9 @@ func (u *uninstaller) planServer(ctx context.Context) error {
 	return nil
 }
 
-func (u *uninstaller) printPlan(s *session) {
-	item := func(format string, args ...any) { s.print("  * " + printable(fmt.Sprintf(format, args...)) + "\n") }
-	s.print("This removes:\n")
+func (u *uninstaller) printPlan(s *cli.Session) {
+	item := func(format string, args ...any) { s.Print("  * " + cli.Printable(fmt.Sprintf(format, args...)) + "\n") }
+	s.Print("This removes:\n")
 	for _, unit := range u.Services {
 		item("the service %s, which is stopped and disabled", unit)
 	}
@@ -155,8 +156,8 @@ func (u *uninstaller) printPlan(s *session) {
 	}
 	if u.Client {
 		item("all instances on this machine, with their logs and ephemeral disks")
-		item("%s, %s and %s that Cube has added to Docker", countOf(len(u.Docker.Containers), "container"),
-			countOf(len(u.Docker.Networks), "network"), countOf(len(u.Docker.Images), "image"))
+		item("%s, %s and %s that Cube has added to Docker", cli.CountOf(len(u.Docker.Containers), "container"),
+			cli.CountOf(len(u.Docker.Networks), "network"), cli.CountOf(len(u.Docker.Images), "image"))
 		item("the edge process, the tunnel and Cube's firewall rules")
 	}
 	item("the state in %s", u.DataDir)
@@ -170,13 +171,13 @@ func (u *uninstaller) printPlan(s *session) {
 	}
 	for i, data := range u.describeData(false) {
 		if i == 0 {
-			s.print("It keeps this data, unless you name the volume with -accept-loss:\n")
+			s.Print("It keeps this data, unless you name the volume with -accept-loss:\n")
 		}
 		item("%s", data)
 	}
 	if len(u.Docker.Containers) > 0 && !u.last {
-		s.print(fmt.Sprintf("To move the instances without downtime, first run: cube node drain %.8s\n",
-			printable(u.NodeID)))
+		s.Print(fmt.Sprintf("To move the instances without downtime, first run: cube node drain %.8s\n",
+			cli.Printable(u.NodeID)))
 	}
 }
 
@@ -200,18 +201,18 @@ func (u *uninstaller) describeData(named bool) (lines []string) {
 	return lines
 }
 
-func (u *uninstaller) printResult(s *session) {
-	s.print("Removed Cube from this machine\n")
+func (u *uninstaller) printResult(s *cli.Session) {
+	s.Print("Removed Cube from this machine\n")
 	if u.Server && !u.last && u.leaving == nil {
-		s.print("If the cluster still lists the server, run this on another one: cube node remove NAME\n")
+		s.Print("If the cluster still lists the server, run this on another one: cube node remove NAME\n")
 	}
 	if u.Client && !u.last {
-		s.print(fmt.Sprintf("Once the node shows as down, run this on a server: cube node remove %.8s\n",
-			printable(u.NodeID)))
+		s.Print(fmt.Sprintf("Once the node shows as down, run this on a server: cube node remove %.8s\n",
+			cli.Printable(u.NodeID)))
 	}
 	if program, err := os.Executable(); program == "/usr/bin/cube" {
-		s.print("To remove the program and its configuration too, remove the package, as in 'dpkg --purge cube'\n")
+		s.Print("To remove the program and its configuration too, remove the package, as in 'dpkg --purge cube'\n")
 	} else if err == nil {
-		s.print("To remove the program too, delete " + printable(program) + "\n")
+		s.Print("To remove the program too, delete " + cli.Printable(program) + "\n")
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"time"
 
+	"cube/command/cli"
 	"cube/fsm"
 	"cube/internal/lib/version"
 )
@@ -23,46 +24,46 @@ type buildInfo struct {
 	Go           string
 }
 
-func newVersion(m *Meta) *command {
-	var read readFlags
-	return &command{
-		meta: m, name: "version", offline: true,
-		synopsis: "Print the Cube version",
-		description: `
+func newVersion(m *cli.Meta) *cli.Command {
+	var read cli.ReadFlags
+	return &cli.Command{
+		Meta: m, Name: "version", Offline: true,
+		Synopsis: "Print the Cube version",
+		Description: `
 Prints the version of this binary, the commit that it was built from, and the latest FSM (state machine) version that
 it supports. To see the versions of all agents, run 'cube server members'.`,
-		example: `
+		Example: `
 $ cube version
 $ cube version -t '{{.Version}}'`,
-		flags: read.declareData,
-		run: func(_ context.Context, s *session, _ []string) error {
-			if err := read.check(); err != nil {
+		Flags: read.DeclareData,
+		Run: func(_ context.Context, s *cli.Session, _ []string) error {
+			if err := read.Check(); err != nil {
 				return err
 			}
 			source := version.BuiltFrom()
 			info := buildInfo{Version: s.Version, Commit: source.Commit, Date: source.Date, Modified: source.Modified,
 				FSMVersion: fsm.LatestVersion, StateVersion: fsm.StateVersion(fsm.LatestVersion),
 				Platform: runtime.GOOS + "/" + runtime.GOARCH, Go: runtime.Version()}
-			if done, err := read.emit(s, info); done {
+			if done, err := read.Emit(s, info); done {
 				return err
 			}
-			fmt.Fprintf(s.Stdout, "Cube %s\n%s", info.Version, info.details().render(s.style))
+			fmt.Fprintf(s.Stdout, "Cube %s\n%s", info.Version, info.details().Render(s.Style))
 			return nil
 		},
 	}
 }
 
-func (info buildInfo) details() *block {
-	var b block
+func (info buildInfo) details() *cli.Block {
+	var b cli.Block
 	if info.Modified {
 		info.Commit += " (with uncommitted changes)"
 	}
-	b.addIf("Commit", info.Commit)
+	b.AddIf("Commit", info.Commit)
 	if !info.Date.IsZero() {
-		b.add("Date", "%s", info.Date.Format(time.RFC3339))
+		b.Add("Date", "%s", info.Date.Format(time.RFC3339))
 	}
-	b.add("FSM version", "%d (state version %s)", info.FSMVersion, info.StateVersion)
-	b.add("Platform", "%s", info.Platform)
-	b.add("Go", "%s", info.Go)
+	b.Add("FSM version", "%d (state version %s)", info.FSMVersion, info.StateVersion)
+	b.Add("Platform", "%s", info.Platform)
+	b.Add("Go", "%s", info.Go)
 	return &b
 }

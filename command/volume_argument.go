@@ -7,21 +7,22 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/command/cli"
 )
 
 // splitVolumeName splits a volume argument such as shop:db. The namespace is "" if the user hasn't selected one.
-func splitVolumeName(s *session, arg string) (namespace, name string, err error) {
+func splitVolumeName(s *cli.Session, arg string) (namespace, name string, err error) {
 	if !strings.Contains(arg, ":") {
-		return s.general.namespace, arg, nil
+		return s.Flags.Namespace, arg, nil
 	}
 	prefix, _, _ := strings.Cut(arg, ":")
-	full, err := s.qualify(prefix + ":volume") // The name of a volume is no valid name for a job.
+	full, err := s.Qualify(prefix + ":volume") // The name of a volume is no valid name for a job.
 	return api.NamespaceOf(full), api.ShortName(arg), err
 }
 
 // resolveVolume returns a volume's full name, without a namespace prefix. It also checks that the volume is available
 // to the selected namespace on the given node. An empty node matches any node. A host path stays as it is.
-func resolveVolume(ctx context.Context, s *session, cluster api.Cluster, node, arg string) (string, error) {
+func resolveVolume(ctx context.Context, s *cli.Session, cluster api.Cluster, node, arg string) (string, error) {
 	if strings.HasPrefix(arg, "/") {
 		return arg, nil
 	}
@@ -46,13 +47,15 @@ func resolveVolume(ctx context.Context, s *session, cluster api.Cluster, node, a
 }
 
 // changeVolume sends a request about the volume that arg means.
-func changeVolume[R, T any](ctx context.Context, s *session, c api.Cluster, node, arg string,
+func changeVolume[R, T any](ctx context.Context, s *cli.Session, c api.Cluster, node, arg string,
 	send func(context.Context, string, R, api.WriteMeta) (*T, error), request R) (*T, error) {
 	name, err := resolveVolume(ctx, s, c, node, arg)
 	if err != nil {
 		return nil, err
 	}
-	return write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*T, error) { return send(ctx, name, request, w) })
+	return cli.Write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*T, error) {
+		return send(ctx, name, request, w)
+	})
 }
 
 // volumesMeant returns the names of the volumes that a user may mean by name: the one that has exactly that name, or
@@ -80,11 +83,11 @@ func usableIn(v *api.VolumeView, namespace string) bool {
 }
 
 // explainShared replaces the error of a volume command that was given the name of a shared directory.
-func explainShared(ctx context.Context, s *session, name string, failure error) error {
+func explainShared(ctx context.Context, s *cli.Session, name string, failure error) error {
 	if code := api.CodeOf(failure); code != api.CodeNotFound && code != api.CodeInvalid { // There may be no store.
 		return failure
 	}
-	cluster, err := s.cluster()
+	cluster, err := s.Cluster()
 	if err != nil {
 		return failure
 	}
@@ -104,9 +107,9 @@ func explainShared(ctx context.Context, s *session, name string, failure error) 
 }
 
 // explainSharedOnError passes the errors of a command whose first argument is a volume through explainShared.
-func explainSharedOnError(c *command) {
-	run := c.run
-	c.run = func(ctx context.Context, s *session, args []string) error {
+func explainSharedOnError(c *cli.Command) {
+	run := c.Run
+	c.Run = func(ctx context.Context, s *cli.Session, args []string) error {
 		err := run(ctx, s, args)
 		if err == nil || len(args) == 0 {
 			return err

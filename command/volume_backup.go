@@ -18,6 +18,7 @@ import (
 	"cube/api/brief"
 	"cube/api/rest"
 	"cube/api/wording"
+	"cube/command/cli"
 )
 
 func declareBackupInstance(f *flag.FlagSet, of *api.VolumeBackupSelector) {
@@ -25,17 +26,17 @@ func declareBackupInstance(f *flag.FlagSet, of *api.VolumeBackupSelector) {
 }
 
 // declareBackupMoment declares -at.
-func declareBackupMoment(f *flag.FlagSet, m *Meta, of *api.VolumeBackupSelector) {
+func declareBackupMoment(f *flag.FlagSet, m *cli.Meta, of *api.VolumeBackupSelector) {
 	f.Func("at", "`Time` to take a continuous backup to, such as 14:03, \"2027-01-04 14:03:20\" or 10m for 10 minutes ago.",
 		func(text string) (err error) {
-			of.At, err = parseTimeFlag("-at", text, m.Now())
+			of.At, err = cli.ParseTimeFlag("-at", text, m.Now())
 			return err
 		})
 }
 
 // backupVolumeName adds the selected namespace to a volume argument. The leader resolves short names, because the
 // volume may only exist in the stores.
-func backupVolumeName(s *session, arg string) (string, error) {
+func backupVolumeName(s *cli.Session, arg string) (string, error) {
 	namespace, name, err := splitVolumeName(s, arg)
 	switch {
 	case err == nil && name == "":
@@ -46,11 +47,11 @@ func backupVolumeName(s *session, arg string) (string, error) {
 	return namespace + ":" + name, err
 }
 
-// onVolumeBackups is onCluster for a command whose first argument is a volume that may be gone.
-func onVolumeBackups(read *readFlags, action string,
-	run func(ctx context.Context, s *session, c api.Cluster, name string, rest []string) error,
-) func(context.Context, *session, []string) error {
-	return onCluster(read, action, func(ctx context.Context, s *session, c api.Cluster, args []string) error {
+// onVolumeBackups is cli.OnCluster for a command whose first argument is a volume that may be gone.
+func onVolumeBackups(read *cli.ReadFlags, action string,
+	run func(ctx context.Context, s *cli.Session, c api.Cluster, name string, rest []string) error,
+) func(context.Context, *cli.Session, []string) error {
+	return cli.OnCluster(read, action, func(ctx context.Context, s *cli.Session, c api.Cluster, args []string) error {
 		name, err := backupVolumeName(s, args[0])
 		if err != nil {
 			return err
@@ -59,14 +60,15 @@ func onVolumeBackups(read *readFlags, action string,
 	})
 }
 
-func newVolumeBackupNow(m *Meta) *command {
-	var read readFlags
+func newVolumeBackupNow(m *cli.Meta) *cli.Command {
+	var read cli.ReadFlags
 	var of api.VolumeBackupSelector
-	return &command{
-		meta: m, name: "volume backup now", args: "<volume>", min: 1, max: 1, predict: predictVolumes, namespaced: true,
-		mayLoseData: true,
-		synopsis:    "Back up a volume now",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "volume backup now", Args: "<volume>", Min: 1, Max: 1, Predict: cli.PredictVolumes,
+		Namespaced:  true,
+		MayLoseData: true,
+		Synopsis:    "Back up a volume now",
+		Description: `
 Backs up a volume to every store, as its backup block describes, and waits for the result. If several instances have a
 volume with this name, it backs up all of them. It pushes out no backup that has yet to expire. A volume can
 have 100 such unscheduled backups.
@@ -74,24 +76,24 @@ have 100 such unscheduled backups.
 If a PostgreSQL with continuous backups has started over, -accept-loss makes the new database the one that is backed up.
 
 Exits with code 1 unless every backup succeeds.`,
-		example: "$ cube volume backup now db-data",
-		flags: func(f *flag.FlagSet) {
+		Example: "$ cube volume backup now db-data",
+		Flags: func(f *flag.FlagSet) {
 			declareBackupInstance(f, &of)
-			read.declareData(f)
+			read.DeclareData(f)
 		},
-		run: onVolumeBackups(&read, "backing up volume",
-			func(ctx context.Context, s *session, c api.Cluster, name string, _ []string) error {
-				made, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) ([]api.VolumeBackup, error) {
+		Run: onVolumeBackups(&read, "backing up volume",
+			func(ctx context.Context, s *cli.Session, c api.Cluster, name string, _ []string) error {
+				made, err := cli.Write(ctx, s, func(ctx context.Context, w api.WriteMeta) ([]api.VolumeBackup, error) {
 					return c.BackUpVolume(ctx, name, of, backupProgressPrinter(s), w)
 				})
 				if len(made) == 0 {
 					return err
 				}
-				if done, emitErr := read.emit(s, made); done {
+				if done, emitErr := read.Emit(s, made); done {
 					return cmp.Or(err, emitErr)
 				}
 				for _, b := range made {
-					s.print(printable(newBackupText(b)) + "\n")
+					s.Print(cli.Printable(newBackupText(b)) + "\n")
 				}
 				return err
 			}),
@@ -111,13 +113,13 @@ func volumeBackupContents(b api.VolumeBackup) string {
 	if b.Dump {
 		return "dump"
 	}
-	return countOf(int(b.Files), "file")
+	return cli.CountOf(int(b.Files), "file")
 }
 
 // backupProgressEvery is the least time between two lines about the same stage of a backup.
 const backupProgressEvery = 5 * time.Second
 
-func backupProgressPrinter(s *session) func(api.VolumeBackupProgress) {
+func backupProgressPrinter(s *cli.Session) func(api.VolumeBackupProgress) {
 	printed := map[string]time.Time{}
 	return func(p api.VolumeBackupProgress) {
 		stages := map[api.VolumeBackupStage]string{api.BackupWaiting: "waiting for its turn",
@@ -133,30 +135,31 @@ func backupProgressPrinter(s *session) func(api.VolumeBackupProgress) {
 		case p.Copied > 0:
 			line += ", " + wording.Size(p.Copied)
 		}
-		s.logStep(false, "%s", line)
+		s.LogStep(false, "%s", line)
 	}
 }
 
-func newVolumeBackupList(m *Meta) *command {
-	var read readFlags
+func newVolumeBackupList(m *cli.Meta) *cli.Command {
+	var read cli.ReadFlags
 	var of api.VolumeBackupSelector
-	return &command{
-		meta: m, name: "volume backup list", args: "[volume]", max: 1, predict: predictVolumes, namespaced: true,
-		synopsis: "List the backups of volumes",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "volume backup list", Args: "[volume]", Max: 1, Predict: cli.PredictVolumes, Namespaced: true,
+		Synopsis: "List the backups of volumes",
+		Description: `
 Lists the backups in all stores, newest first, including those of volumes that are gone. Exits with code 1 if a store
 can't be read.`,
-		example: `
+		Example: `
 $ cube volume backup list
 $ cube volume backup list db-data`,
-		flags: func(f *flag.FlagSet) {
+		Flags: func(f *flag.FlagSet) {
 			declareBackupInstance(f, &of)
-			read.declareData(f)
+			read.DeclareData(f)
 		},
-		run: func(ctx context.Context, s *session, args []string) error {
+		Run: func(ctx context.Context, s *cli.Session, args []string) error {
 			var list *api.VolumeBackupList
-			err := readAndShow(&read, "listing backups",
-				func(ctx context.Context, s *session, c api.Cluster, _ []string) (_ *api.VolumeBackupList, err error) {
+			err := cli.ReadAndShow(&read, "listing backups",
+				func(ctx context.Context, s *cli.Session, c api.Cluster,
+					_ []string) (_ *api.VolumeBackupList, err error) {
 					list, err = listVolumeBackups(ctx, s, c, args, of)
 					return list, err
 				}, printVolumeBackups)(ctx, s, args)
@@ -164,14 +167,14 @@ $ cube volume backup list db-data`,
 				return err
 			}
 			for _, e := range list.Errors {
-				err = exitCode(s.report(failed(errors.New(e.To+": "+e.Message), "listing backups")))
+				err = cli.ExitCode(s.Report(cli.Failed(errors.New(e.To+": "+e.Message), "listing backups")))
 			}
 			return err
 		},
 	}
 }
 
-func listVolumeBackups(ctx context.Context, s *session, c api.Cluster, args []string,
+func listVolumeBackups(ctx context.Context, s *cli.Session, c api.Cluster, args []string,
 	of api.VolumeBackupSelector) (*api.VolumeBackupList, error) {
 	if len(args) > 0 {
 		name, err := backupVolumeName(s, args[0])
@@ -181,23 +184,23 @@ func listVolumeBackups(ctx context.Context, s *session, c api.Cluster, args []st
 		return c.ListVolumeBackups(ctx, name, of)
 	}
 	list, err := c.ListVolumeBackups(ctx, "", of)
-	if err == nil && s.general.namespace != "" {
+	if err == nil && s.Flags.Namespace != "" {
 		list.Backups = slices.DeleteFunc(list.Backups, func(b api.VolumeBackup) bool {
-			return api.NamespaceOf(b.Instance) != s.general.namespace
+			return api.NamespaceOf(b.Instance) != s.Flags.Namespace
 		})
 	}
 	return list, err
 }
 
-func printVolumeBackups(s *session, f format, list *api.VolumeBackupList) {
+func printVolumeBackups(s *cli.Session, f cli.Format, list *api.VolumeBackupList) {
 	if len(list.Backups) == 0 {
 		if len(list.Errors) == 0 {
-			s.print("No backups. Cube backs up the volumes that have a backup block, or backups under x-cube in a Compose file\n")
+			s.Print("No backups. Cube backs up the volumes that have a backup block, or backups under x-cube in a Compose file\n")
 		}
 		return
 	}
-	t := newTable("ID", "Volume", "Instance", "Node", "Taken", "Expires", "Contents", "Size", "Added", "Store")
-	t.noTruncate, t.optional = []string{"ID", "Volume", "Instance", "Contents"}, []string{"Added", "Node"}
+	t := cli.NewTable("ID", "Volume", "Instance", "Node", "Taken", "Expires", "Contents", "Size", "Added", "Store")
+	t.NoTruncate, t.Optional = []string{"ID", "Volume", "Instance", "Contents"}, []string{"Added", "Node"}
 	for _, b := range list.Backups {
 		contents := volumeBackupContents(b)
 		if b.Earlier {
@@ -212,53 +215,54 @@ func printVolumeBackups(s *session, f format, list *api.VolumeBackupList) {
 		if b.Damaged {
 			contents += ", may be damaged"
 		}
-		t.add(f.id(b.ID), b.Volume, b.Instance, b.NodeName, f.ago(b.Time), backupExpiry(f, b), contents,
+		t.Add(f.ID(b.ID), b.Volume, b.Instance, b.NodeName, f.Ago(b.Time), backupExpiry(f, b), contents,
 			wording.Size(b.Size), wording.Size(b.Added), b.To)
 	}
-	s.printTable(f, t)
+	s.PrintTable(f, t)
 	printLogPeriods(s, f, list.Backups)
 }
 
 // printLogPeriods lists the periods in which -at works. Anything between them is a gap.
-func printLogPeriods(s *session, f format, backups []api.VolumeBackup) {
-	t := newTable("Volume", "Instance", "From", "To", "Store")
-	t.noTruncate = []string{"Volume", "Instance", "From", "To"}
-	local := func(t time.Time) string { return t.In(f.now.Location()).Format(time.DateTime) }
+func printLogPeriods(s *cli.Session, f cli.Format, backups []api.VolumeBackup) {
+	t := cli.NewTable("Volume", "Instance", "From", "To", "Store")
+	t.NoTruncate = []string{"Volume", "Instance", "From", "To"}
+	local := func(t time.Time) string { return t.In(f.Now.Location()).Format(time.DateTime) }
 	for i, b := range backups {
 		if !b.LogUntil.IsZero() && !b.Foreign && !slices.ContainsFunc(backups[i+1:], func(o api.VolumeBackup) bool {
 			return o.Volume == b.Volume && o.Instance == b.Instance && o.To == b.To && o.LogUntil.Equal(b.LogUntil)
 		}) {
-			t.add(b.Volume, b.Instance, local(api.Earliest(b.LogSince.Add(time.Second), b.LogUntil)), local(b.LogUntil),
+			t.Add(b.Volume, b.Instance, local(api.Earliest(b.LogSince.Add(time.Second), b.LogUntil)), local(b.LogUntil),
 				b.To)
 		}
 	}
-	if len(t.rows) > 0 {
-		s.section("Restorable to Any Moment")
-		s.printTable(f, t)
+	if len(t.Rows) > 0 {
+		s.Section("Restorable to Any Moment")
+		s.PrintTable(f, t)
 	}
 }
 
-func backupExpiry(f format, b api.VolumeBackup) string {
-	if f.verbose || !b.Expires.After(f.now) {
-		return f.ago(b.Expires)
+func backupExpiry(f cli.Format, b api.VolumeBackup) string {
+	if f.Verbose || !b.Expires.After(f.Now) {
+		return f.Ago(b.Expires)
 	}
-	return "in " + duration(b.Expires.Sub(f.now))
+	return "in " + cli.Duration(b.Expires.Sub(f.Now))
 }
 
 // backupGetFlags holds the flags for 'cube volume backup get'.
 type backupGetFlags struct {
 	rest.BackupDownload
 	stores storesFlag
-	key    recoveryKeyFlag
+	key    cli.RecoveryKeyFlag
 }
 
-func newVolumeBackupGet(m *Meta) *command {
+func newVolumeBackupGet(m *cli.Meta) *cli.Command {
 	var o backupGetFlags
-	return &command{
-		meta: m, name: "volume backup get", args: "<volume> <backup> [path]", min: 2, max: 3, predict: predictVolumes,
-		namespaced: true,
-		synopsis:   "Download a volume, a dump or a file from a backup",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "volume backup get", Args: "<volume> <backup> [path]", Min: 2, Max: 3,
+		Predict:    cli.PredictVolumes,
+		Namespaced: true,
+		Synopsis:   "Download a volume, a dump or a file from a backup",
+		Description: `
 Writes a file from a backup to standard output, or a directory as a tar archive. The path is relative to the volume.
 Without a path, it writes the dump, or the whole volume. The backup is an ID from 'cube volume backup list', or
 "latest".
@@ -267,55 +271,55 @@ With "latest" or -at, the whole volume of a continuous backup has its log segmen
 when it starts. With -settings and the recovery key, the command reads the store itself, and needs no cluster.
 
 Exits with code 1 if the output is incomplete. Check that before you use it.`,
-		example: `
+		Example: `
 $ cube volume backup get db-data latest > dump.sql
 $ cube volume backup get uploads 4f2a91c0 avatars/ann.png > ann.png
 $ cube volume backup get -settings s.hcl -recovery-key k db latest >db.tar`,
-		flags: func(f *flag.FlagSet) {
+		Flags: func(f *flag.FlagSet) {
 			declareBackupInstance(f, &o.VolumeBackupSelector)
 			declareBackupMoment(f, m, &o.VolumeBackupSelector)
 			o.stores.declare(f)
-			o.key.declare(f)
+			o.key.Declare(f)
 		},
-		run: func(ctx context.Context, s *session, args []string) error {
+		Run: func(ctx context.Context, s *cli.Session, args []string) error {
 			const action = "reading the backup of volume"
 			o.Backup, o.Path = args[1], strings.Join(args[2:], "")
 			var err error
 			switch {
-			case s.isTerminal() && len(args) == 2:
+			case s.IsTerminal() && len(args) == 2:
 				err = errors.New("refusing to write a whole backup to a terminal: add '> FILE' or a path")
-			case o.stores.file+o.key.file == "":
-				return onVolumeBackups(&readFlags{}, action, o.download)(ctx, s, args)
+			case o.stores.file+o.key.File == "":
+				return onVolumeBackups(&cli.ReadFlags{}, action, o.download)(ctx, s, args)
 			default:
 				err = o.readStore(ctx, s, args[0])
 			}
 			if err != nil {
-				return failed(err, "%s %q", action, args[0])
+				return cli.Failed(err, "%s %q", action, args[0])
 			}
 			return nil
 		},
 	}
 }
 
-func (o *backupGetFlags) download(ctx context.Context, s *session, c api.Cluster, name string, _ []string) error {
+func (o *backupGetFlags) download(ctx context.Context, s *cli.Session, c api.Cluster, name string, _ []string) error {
 	if o.Path == "" {
 		noteUnusedLog(ctx, s, c, name, o.VolumeBackupSelector)
 	}
 	d := &backupDownload{s: s, volume: name, printed: s.Now(), sum: sha256.New()}
 	d.open = func() (io.ReadCloser, error) {
-		return retry(ctx, s, func(err error, try int) bool {
-			return shouldRetryWrite(err, try) || (d.size > 0 && serversAway(err, try))
+		return cli.Retry(ctx, s, func(err error, try int) bool {
+			return cli.ShouldRetryWrite(err, try) || (d.size > 0 && cli.ServersAway(err, try))
 		}, func() (io.ReadCloser, error) { return c.ReadVolumeBackup(ctx, name, o.VolumeBackupSelector, o.Path) })
 	}
 	return d.copyTo(s.Stdout)
 }
 
-func (o *backupGetFlags) readStore(ctx context.Context, s *session, volume string) error {
+func (o *backupGetFlags) readStore(ctx context.Context, s *cli.Session, volume string) error {
 	name, err := backupVolumeName(s, volume)
 	if err != nil {
 		return err
 	}
-	key, err := o.key.read(s)
+	key, err := o.key.Read(s)
 	switch {
 	case err != nil:
 		return err
@@ -328,7 +332,7 @@ func (o *backupGetFlags) readStore(ctx context.Context, s *session, volume strin
 	if err != nil {
 		return err
 	}
-	stop := s.showWork(ctx, "reading the store")
+	stop := s.ShowWork(ctx, "reading the store")
 	b, err := s.ReadBackup(ctx, stores, key, name, o.BackupDownload, s.Stdout)
 	stop()
 	if err == nil && o.Path == "" {
@@ -339,7 +343,7 @@ func (o *backupGetFlags) readStore(ctx context.Context, s *session, volume strin
 }
 
 // noteUnusedLog tells a user who names a backup that its log has more.
-func noteUnusedLog(ctx context.Context, s *session, c api.Cluster, name string, of api.VolumeBackupSelector) {
+func noteUnusedLog(ctx context.Context, s *cli.Session, c api.Cluster, name string, of api.VolumeBackupSelector) {
 	if of.Backup == "latest" || !of.At.IsZero() {
 		return
 	}
@@ -348,20 +352,20 @@ func noteUnusedLog(ctx context.Context, s *session, c api.Cluster, name string, 
 	}
 }
 
-func printUnusedLog(s *session, of api.VolumeBackupSelector, b *api.VolumeBackup) {
+func printUnusedLog(s *cli.Session, of api.VolumeBackupSelector, b *api.VolumeBackup) {
 	if of.Backup != "latest" && of.At.IsZero() && !b.LogUntil.IsZero() {
 		fmt.Fprintf(s.Stderr, "Warning: this leaves out the database's log since backup %.8s. To get all of it, add -at %s\n",
-			printable(b.ID), b.LogUntil.UTC().Format(time.RFC3339Nano))
+			cli.Printable(b.ID), b.LogUntil.UTC().Format(time.RFC3339Nano))
 	}
 }
 
-func localMoment(s *session, t time.Time) string {
+func localMoment(s *cli.Session, t time.Time) string {
 	return t.In(s.Now().Location()).Format("2006-01-02 15:04:05 MST")
 }
 
 // backupDownload shows the progress of a download, resumes it after a change of leader, and explains a read that fails.
 type backupDownload struct {
-	s      *session
+	s      *cli.Session
 	volume string
 	open   func() (io.ReadCloser, error)
 
@@ -419,25 +423,25 @@ func (d *backupDownload) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func newVolumeBackupVerify(m *Meta) *command {
+func newVolumeBackupVerify(m *cli.Meta) *cli.Command {
 	var of api.VolumeBackupSelector
-	return &command{
-		meta: m, name: "volume backup verify", args: "<volume>", min: 1, max: 1, predict: predictVolumes,
-		namespaced: true,
-		synopsis:   "Read back all of a volume's backups",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "volume backup verify", Args: "<volume>", Min: 1, Max: 1, Predict: cli.PredictVolumes,
+		Namespaced: true,
+		Synopsis:   "Read back all of a volume's backups",
+		Description: `
 Reads all of a volume's stored data back from every store, and checks it. Cube also does this by itself, a part at a
 time. Exits with code 1 if anything is damaged or can't be read.`,
-		example: "$ cube volume backup verify db-data",
-		flags:   func(f *flag.FlagSet) { declareBackupInstance(f, &of) },
-		run: onVolumeBackups(&readFlags{}, "verifying the backups of volume",
-			func(ctx context.Context, s *session, c api.Cluster, name string, _ []string) error {
-				_, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (struct{}, error) {
-					defer s.showWork(ctx, "reading back all stored data")()
+		Example: "$ cube volume backup verify db-data",
+		Flags:   func(f *flag.FlagSet) { declareBackupInstance(f, &of) },
+		Run: onVolumeBackups(&cli.ReadFlags{}, "verifying the backups of volume",
+			func(ctx context.Context, s *cli.Session, c api.Cluster, name string, _ []string) error {
+				_, err := cli.Write(ctx, s, func(ctx context.Context, w api.WriteMeta) (struct{}, error) {
+					defer s.ShowWork(ctx, "reading back all stored data")()
 					return struct{}{}, c.VerifyVolumeBackups(ctx, name, of, w)
 				})
 				if err == nil {
-					s.print(printable("Verified the backups of volume "+name+": no damage found") + "\n")
+					s.Print(cli.Printable("Verified the backups of volume "+name+": no damage found") + "\n")
 				}
 				return err
 			}),

@@ -10,52 +10,53 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/command/cli"
 )
 
-func newVolumeBackupPassword(m *Meta) *command {
-	var read readFlags
+func newVolumeBackupPassword(m *cli.Meta) *cli.Command {
+	var read cli.ReadFlags
 	var of api.VolumeBackupSelector
-	var key recoveryKeyFlag
-	return &command{
-		meta: m, name: "volume backup password", args: "<volume or repository>", min: 1, max: 1,
-		predict: predictVolumes, namespaced: true,
-		synopsis: "Print what restic needs to read a volume's backups",
-		description: `
+	var key cli.RecoveryKeyFlag
+	return &cli.Command{
+		Meta: m, Name: "volume backup password", Args: "<volume or repository>", Min: 1, Max: 1,
+		Predict: cli.PredictVolumes, Namespaced: true,
+		Synopsis: "Print what restic needs to read a volume's backups",
+		Description: `
 Prints RESTIC_REPOSITORY and RESTIC_PASSWORD for a shell, so that restic can read a volume's backups without Cube. If
 there are several repositories, it selects the one with the latest backup, and prints the others as comments.
 
 With the recovery key, the command needs no cluster. Specify the repository instead of the volume. It is the folder
 volumes/CLUSTER/restic/NAMESPACE/VOLUME/GENERATION in the store.`,
-		example: `
+		Example: `
 $ cube volume backup password db-data
 $ eval "$(cube volume backup password db-data)" && restic snapshots
 $ cube volume backup password -recovery-key key.txt "$RESTIC_REPOSITORY"`,
-		flags: func(f *flag.FlagSet) {
-			key.declare(f)
+		Flags: func(f *flag.FlagSet) {
+			key.Declare(f)
 			declareBackupInstance(f, &of)
-			read.declareData(f)
+			read.DeclareData(f)
 		},
-		run: func(ctx context.Context, s *session, args []string) error {
-			if err := read.check(); err != nil {
+		Run: func(ctx context.Context, s *cli.Session, args []string) error {
+			if err := read.Check(); err != nil {
 				return err
 			}
 			var all []api.VolumeRepository
 			var err error
-			if key.file != "" || strings.ContainsAny(args[0], `/\`) {
+			if key.File != "" || strings.ContainsAny(args[0], `/\`) {
 				all, err = derivePassword(s, &key, args[0])
 			} else {
 				all, err = askForPasswords(ctx, s, args[0], of)
 			}
 			if err != nil {
-				return failed(err, "getting the password")
+				return cli.Failed(err, "getting the password")
 			}
-			if done, err := read.emit(s, all); done {
+			if done, err := read.Emit(s, all); done {
 				return err
 			}
 			prefix := ""
 			for _, r := range all {
-				s.print(prefix + "export RESTIC_REPOSITORY=" + shellQuote(printable(r.Location)) + "\n")
-				s.print(prefix + "export RESTIC_PASSWORD=" + shellQuote(printable(r.Password)) + "\n")
+				s.Print(prefix + "export RESTIC_REPOSITORY=" + cli.ShellQuote(cli.Printable(r.Location)) + "\n")
+				s.Print(prefix + "export RESTIC_PASSWORD=" + cli.ShellQuote(cli.Printable(r.Password)) + "\n")
 				prefix = "# "
 			}
 			return nil
@@ -63,13 +64,13 @@ $ cube volume backup password -recovery-key key.txt "$RESTIC_REPOSITORY"`,
 	}
 }
 
-func askForPasswords(ctx context.Context, s *session, volume string,
+func askForPasswords(ctx context.Context, s *cli.Session, volume string,
 	of api.VolumeBackupSelector) ([]api.VolumeRepository, error) {
 	name, err := backupVolumeName(s, volume)
 	if err != nil {
 		return nil, err
 	}
-	cluster, err := s.cluster()
+	cluster, err := s.Cluster()
 	if err != nil {
 		return nil, err
 	}
@@ -83,8 +84,8 @@ func askForPasswords(ctx context.Context, s *session, volume string,
 	return all, err
 }
 
-func derivePassword(s *session, from *recoveryKeyFlag, location string) ([]api.VolumeRepository, error) {
-	key, err := from.read(s)
+func derivePassword(s *cli.Session, from *cli.RecoveryKeyFlag, location string) ([]api.VolumeRepository, error) {
+	key, err := from.Read(s)
 	if err != nil {
 		return nil, err
 	}

@@ -9,21 +9,22 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/command/cli"
 )
 
 // rehearseFlags holds the flags of 'cube volume backup rehearse'.
 type rehearseFlags struct {
 	api.RehearsalRequest
-	read readFlags
+	read cli.ReadFlags
 }
 
-func newVolumeBackupRehearse(m *Meta) *command {
+func newVolumeBackupRehearse(m *cli.Meta) *cli.Command {
 	var o rehearseFlags
-	return &command{
-		meta: m, name: "volume backup rehearse", args: "<volume> [-- <command> ...]", min: 1, max: -1,
-		predict: predictVolumes, namespaced: true,
-		synopsis: "Try a task on a copy of its backup",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "volume backup rehearse", Args: "<volume> [-- <command> ...]", Min: 1, Max: -1,
+		Predict: cli.PredictVolumes, Namespaced: true,
+		Synopsis: "Try a task on a copy of its backup",
+		Description: `
 Restores a copy of a backup, starts the volume's task on it, waits for the task's checks, and reports how long that
 took. A command takes the place of the checks. It runs in the container, and is repeated until it succeeds.
 
@@ -32,48 +33,48 @@ copies of their latest backups, or start afresh. Production is not touched, and 
 also if you press Ctrl-C.
 
 Exits with code 2 if the rehearsal fails. 'cube volume list' shows the last result.`,
-		example: `
+		Example: `
 $ cube volume backup rehearse data
 $ cube volume backup rehearse data -- psql -U postgres -c 'TABLE orders'`,
-		flags: func(f *flag.FlagSet) {
+		Flags: func(f *flag.FlagSet) {
 			f.StringVar(&o.Backup, "backup", "", "`ID` from 'cube volume backup list'. Default: the latest backup.")
 			f.StringVar(&o.Node, "node", "", "`Node` to rehearse on. Default: any that can run the task.")
 			f.DurationVar(&o.Timeout, "timeout", api.DefaultRehearsalTimeout,
 				"How long the program may run without passing, as a `duration`.")
 			declareBackupInstance(f, &o.VolumeBackupSelector)
 			declareBackupMoment(f, m, &o.VolumeBackupSelector)
-			o.read.declareData(f)
+			o.read.DeclareData(f)
 		},
-		run: onVolumeBackups(&o.read, "rehearsing the backup of volume", o.rehearse),
+		Run: onVolumeBackups(&o.read, "rehearsing the backup of volume", o.rehearse),
 	}
 }
 
-func (o *rehearseFlags) rehearse(ctx context.Context, s *session, c api.Cluster, name string, rest []string) error {
+func (o *rehearseFlags) rehearse(ctx context.Context, s *cli.Session, c api.Cluster, name string, rest []string) error {
 	o.Command = rest
-	progress := func(p api.VolumeBackupProgress) { s.logStep(false, "%s: %s", p.Instance, p.Message) }
-	r, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Rehearsal, error) {
+	progress := func(p api.VolumeBackupProgress) { s.LogStep(false, "%s: %s", p.Instance, p.Message) }
+	r, err := cli.Write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Rehearsal, error) {
 		return c.RehearseVolumeBackup(ctx, name, o.RehearsalRequest, progress, w)
 	})
 	if err != nil {
 		return err
 	}
-	done, err := o.read.emit(s, r)
+	done, err := o.read.Emit(s, r)
 	if !done {
 		printRehearsal(s, r)
 	}
 	if err != nil || r.Passed {
 		return err
 	}
-	return exitCode(exitNotPlaced)
+	return cli.ExitCode(cli.ExitNotPlaced)
 }
 
-func printRehearsal(s *session, r *api.Rehearsal) {
+func printRehearsal(s *cli.Session, r *api.Rehearsal) {
 	quote := func(title, text string) {
 		if text != "" {
-			s.print(title + "\n")
+			s.Print(title + "\n")
 		}
 		for line := range strings.Lines(strings.ReplaceAll(text, "\t", "  ")) {
-			s.print("  " + printable(strings.TrimRight(line, "\r\n")) + "\n")
+			s.Print("  " + cli.Printable(strings.TrimRight(line, "\r\n")) + "\n")
 		}
 	}
 	quote("The program's last output:", r.Log)
@@ -83,21 +84,21 @@ func printRehearsal(s *session, r *api.Rehearsal) {
 	if !r.Passed {
 		outcome = fmt.Sprintf("failed after %s: %s", round(r.Took), r.Failure)
 	}
-	s.print(printable(fmt.Sprintf("The rehearsal of %s on %s %s", r.Instance, r.NodeName, outcome)) + "\n")
+	s.Print(cli.Printable(fmt.Sprintf("The rehearsal of %s on %s %s", r.Instance, r.NodeName, outcome)) + "\n")
 	for _, note := range r.Notes {
-		s.print(printable(note) + "\n")
+		s.Print(cli.Printable(note) + "\n")
 	}
 }
 
 // lastRehearsal returns the age and the result of a volume's last rehearsal.
-func lastRehearsal(f format, v *api.VolumeView) string {
+func lastRehearsal(f cli.Format, v *api.VolumeView) string {
 	r := v.Rehearsal
 	switch {
 	case r == nil:
 		return "never"
 	case r.Passed:
-		return "passed " + f.ago(r.Time)
+		return "passed " + f.Ago(r.Time)
 	default:
-		return "failed " + f.ago(r.Time)
+		return "failed " + f.Ago(r.Time)
 	}
 }

@@ -14,15 +14,18 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
+	"cube/command/cli"
+	"cube/command/submit"
+	"cube/command/wait"
 )
 
-func newVolumeImport(m *Meta) *command {
+func newVolumeImport(m *cli.Meta) *cli.Command {
 	var to api.VolumeLocation
-	return &command{
-		meta: m, name: "volume import", args: "<volume> <source>", min: 2, max: 2, predict: predictVolumes,
-		namespaced: true, mayLoseData: true, replacesCopy: true,
-		synopsis: "Copy a Docker volume or a directory into a volume",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "volume import", Args: "<volume> <source>", Min: 2, Max: 2, Predict: cli.PredictVolumes,
+		Namespaced: true, MayLoseData: true, ReplacesCopy: true,
+		Synopsis: "Copy a Docker volume or a directory into a volume",
+		Description: `
 Copies data from this computer into a volume. The source is a Docker volume, or a directory if it has a slash. It is not
 changed, and no running container may write to it. If the job has not run yet, add its name to the volume's, as in
 db-data_shop.
@@ -32,27 +35,27 @@ are left out.
 
 Instances that use the volume restart with the new files. The data that they replace is kept for 5 days, and
 'cube volume recover' brings it back. If the copy fails or is interrupted, nothing is changed.`,
-		example: `
+		Example: `
 $ cube volume import db-data_shop shop_db-data
 $ cube volume import -node n2 uploads_shop ./uploads`,
-		flags: func(f *flag.FlagSet) {
+		Flags: func(f *flag.FlagSet) {
 			f.StringVar(&to.Node, "node", "", "`Node` to copy to. Default: the node of the volume or its job, or else the one with the most memory.")
 		},
-		run: func(ctx context.Context, s *session, args []string) error {
-			cluster, err := s.cluster()
+		Run: func(ctx context.Context, s *cli.Session, args []string) error {
+			cluster, err := s.Cluster()
 			if err != nil {
 				return err
 			}
 			name, err := importTarget(ctx, s, cluster, args[0])
 			if err != nil {
-				return failed(err, "reading volume %q", args[0])
+				return cli.Failed(err, "reading volume %q", args[0])
 			}
-			source, err := openImportSource(ctx, s, args[1])
+			source, err := submit.OpenImportSource(ctx, s, args[1])
 			if err == nil {
 				err = (&volumeImport{s: s, cluster: cluster, source: source}).run(ctx, name, to)
 			}
 			if err != nil {
-				return failed(err, "importing %q", args[1])
+				return cli.Failed(err, "importing %q", args[1])
 			}
 			return nil
 		},
@@ -60,7 +63,7 @@ $ cube volume import -node n2 uploads_shop ./uploads`,
 }
 
 // importTarget returns the full name of a volume that need not exist.
-func importTarget(ctx context.Context, s *session, cluster api.Cluster, arg string) (string, error) {
+func importTarget(ctx context.Context, s *cli.Session, cluster api.Cluster, arg string) (string, error) {
 	if name, err := resolveVolume(ctx, s, cluster, "", arg); api.CodeOf(err) != api.CodeNotFound {
 		return name, err
 	}
@@ -77,9 +80,9 @@ const importReportEvery = 5 * time.Second
 
 // volumeImport is one run of 'cube volume import'.
 type volumeImport struct {
-	s       *session
+	s       *cli.Session
 	cluster api.Cluster
-	source  *importSource
+	source  *submit.ImportSource
 
 	entries  int
 	bytes    int64
@@ -87,31 +90,31 @@ type volumeImport struct {
 }
 
 func (v *volumeImport) run(ctx context.Context, name string, to api.VolumeLocation) error {
-	if err := v.source.refuseWriter(ctx); err != nil {
+	if err := v.source.RefuseWriter(ctx); err != nil {
 		return err
 	}
-	move, err := write(ctx, v.s, func(ctx context.Context, w api.WriteMeta) (*api.VolumeMove, error) {
+	move, err := cli.Write(ctx, v.s, func(ctx context.Context, w api.WriteMeta) (*api.VolumeMove, error) {
 		return v.cluster.ImportVolume(ctx, name, to, w)
 	})
 	if err != nil {
 		return err
 	}
-	m := newMonitor(v.s, v.cluster, timeoutFlag{}, false)
-	m.log(true, printable(fmt.Sprintf("Importing %s into volume %s on %s", v.source.name, name, move.ToName)))
+	m := wait.NewMonitor(v.s, v.cluster, cli.TimeoutFlag{}, false)
+	m.Log(true, cli.Printable(fmt.Sprintf("Importing %s into volume %s on %s", v.source.Name, name, move.ToName)))
 	if err := v.upload(ctx, move); err != nil {
 		v.abandon(ctx, m, move)
 		return fmt.Errorf("%w. Nothing was changed", err)
 	}
-	switch err := followVolumeMove(ctx, m, v.cluster, move); {
+	switch err := wait.ForVolumeMove(ctx, m, v.cluster, move); {
 	case err != nil:
 		return err
 	case move.Failure != "":
 		return fmt.Errorf("%s. Nothing was changed", move.Failure)
 	case !move.Ended():
-		m.log(true, printable(restoreResult(move)))
+		m.Log(true, cli.Printable(restoreResult(move)))
 		return ctx.Err()
 	}
-	m.log(true, printable(fmt.Sprintf("Imported %s into volume %s", wording.Size(v.bytes), name)))
+	m.Log(true, cli.Printable(fmt.Sprintf("Imported %s into volume %s", wording.Size(v.bytes), name)))
 	logUndoHints(ctx, m, v.cluster, move)
 	return nil
 }
@@ -121,7 +124,7 @@ func (v *volumeImport) upload(ctx context.Context, move *api.VolumeMove) error {
 	in, out := io.Pipe()
 	sent := make(chan error, 1)
 	go func() {
-		sent <- v.cluster.UploadVolume(ctx, move.ID, in, v.s.writeMeta())
+		sent <- v.cluster.UploadVolume(ctx, move.ID, in, v.s.WriteMeta())
 		in.Close()
 	}()
 	err := v.pack(ctx, out)
@@ -131,17 +134,17 @@ func (v *volumeImport) upload(ctx context.Context, move *api.VolumeMove) error {
 	case err != nil && (ctx.Err() != nil || !errors.Is(err, io.ErrClosedPipe)):
 		return cmp.Or(ctx.Err(), err)
 	case failure != nil && ctx.Err() == nil:
-		v.s.logStep(false, "%s", failure)
+		v.s.LogStep(false, "%s", failure)
 	}
 	return nil
 }
 
 // abandon unlocks the volume for the next attempt. Without it, the servers would take up to a minute to give up.
-func (v *volumeImport) abandon(ctx context.Context, m *monitor, move *api.VolumeMove) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanUpTimeout)
+func (v *volumeImport) abandon(ctx context.Context, m *wait.Monitor, move *api.VolumeMove) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.CleanUpTimeout)
 	defer cancel()
-	_, _ = v.cluster.CancelVolumeMove(ctx, move.Volume.Name, api.VolumeLocation{Node: move.From}, v.s.writeMeta())
-	_ = followVolumeMove(ctx, m, v.cluster, move)
+	_, _ = v.cluster.CancelVolumeMove(ctx, move.Volume.Name, api.VolumeLocation{Node: move.From}, v.s.WriteMeta())
+	_ = wait.ForVolumeMove(ctx, m, v.cluster, move)
 }
 
 // pack writes the archive. It leaves out the end if anything fails, so that the node discards the rest.
@@ -150,9 +153,9 @@ func (v *volumeImport) pack(ctx context.Context, w io.Writer) error {
 	compressor, _ := gzip.NewWriterLevel(buffer, gzip.BestSpeed) // only fails for an invalid level
 	archive := tar.NewWriter(compressor)
 	v.reported = v.s.Now()
-	err := v.source.walk(ctx, func(h *tar.Header, content io.Reader) error {
+	err := v.source.Walk(ctx, func(h *tar.Header, content io.Reader) error {
 		if h.Typeflag == tar.TypeChar || h.Typeflag == tar.TypeBlock {
-			v.s.logStep(false, "leaving out the device %s", h.Name)
+			v.s.LogStep(false, "leaving out the device %s", h.Name)
 			return nil
 		}
 		v.entries++
@@ -171,7 +174,7 @@ func (v *volumeImport) pack(ctx context.Context, w io.Writer) error {
 	case v.entries <= 1:
 		return errors.New("the source is empty")
 	}
-	if err := v.source.refuseWriter(ctx); err != nil { // One may have started in the meantime.
+	if err := v.source.RefuseWriter(ctx); err != nil { // One may have started in the meantime.
 		return err
 	}
 	if err := archive.Close(); err != nil {
@@ -188,7 +191,7 @@ func (v *volumeImport) Write(p []byte) (int, error) {
 	v.bytes += int64(len(p))
 	if now := v.s.Now(); now.Sub(v.reported) >= importReportEvery {
 		v.reported = now
-		v.s.logStep(false, "sent %s", wording.Size(v.bytes))
+		v.s.LogStep(false, "sent %s", wording.Size(v.bytes))
 	}
 	return len(p), nil
 }

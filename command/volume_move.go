@@ -9,12 +9,14 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
+	"cube/command/cli"
+	"cube/command/wait"
 )
 
 // volumeMoveFlags holds the flags for 'cube volume move'.
 type volumeMoveFlags struct {
 	api.VolumeMoveRequest
-	read           readFlags
+	read           cli.ReadFlags
 	cancel, detach bool
 }
 
@@ -24,7 +26,7 @@ func (o *volumeMoveFlags) declare(f *flag.FlagSet) {
 		"`Node` to move the volume from. Required if multiple nodes have a volume with this name.")
 	f.BoolVar(&o.cancel, "cancel", false, "Cancel the move. The volume stays on the old node.")
 	f.BoolVar(&o.detach, "detach", false, "Do not wait for the data to be copied.")
-	o.read.declareData(f)
+	o.read.DeclareData(f)
 }
 
 func (o *volumeMoveFlags) check() error {
@@ -34,17 +36,17 @@ func (o *volumeMoveFlags) check() error {
 	case !o.cancel && o.To == "":
 		return errors.New("the -to flag is required")
 	}
-	return o.read.check()
+	return o.read.Check()
 }
 
-func newVolumeMove(m *Meta) *command {
+func newVolumeMove(m *cli.Meta) *cli.Command {
 	var o volumeMoveFlags
-	return &command{
-		meta: m, name: "volume move", args: "<name>...", min: 1, max: api.MaxTaskVolumes, predict: predictVolumes,
-		mayLoseData: true,
-		namespaced:  true,
-		synopsis:    "Move a volume and its data to another node",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "volume move", Args: "<name>...", Min: 1, Max: api.MaxTaskVolumes, Predict: cli.PredictVolumes,
+		MayLoseData: true,
+		Namespaced:  true,
+		Synopsis:    "Move a volume and its data to another node",
+		Description: `
 Moves a volume to another node. Cube stops the instances that use the volume, copies the data (preserving ownership
 and permissions), and starts the instances on the new node. If an instance writes to multiple volumes, you must
 specify all of them.
@@ -54,22 +56,22 @@ exit code is 2.
 
 Waits until the data has been copied. If you press Ctrl-C, the command detaches and the move continues. To cancel the
 move, use -cancel.`,
-		example: `
+		Example: `
 $ cube volume move -to n2 db-data
 $ cube volume move -cancel db-data`,
-		flags: o.declare,
-		run: func(ctx context.Context, s *session, names []string) error {
+		Flags: o.declare,
+		Run: func(ctx context.Context, s *cli.Session, names []string) error {
 			if err := o.check(); err != nil {
 				return err
 			}
-			cluster, err := s.cluster()
+			cluster, err := s.Cluster()
 			if err != nil {
 				return err
 			}
 			for i, arg := range names {
 				name, err := resolveVolume(ctx, s, cluster, o.From, arg)
 				if err != nil {
-					return failed(err, "moving volume %q", arg)
+					return cli.Failed(err, "moving volume %q", arg)
 				}
 				names[i] = name
 			}
@@ -78,16 +80,16 @@ $ cube volume move -cancel db-data`,
 	}
 }
 
-func moveVolumes(ctx context.Context, s *session, cluster api.Cluster, o *volumeMoveFlags, names []string) error {
+func moveVolumes(ctx context.Context, s *cli.Session, cluster api.Cluster, o *volumeMoveFlags, names []string) error {
 	if !o.cancel {
 		if err := checkMovedTogether(ctx, cluster, o.VolumeMoveRequest, names); err != nil {
-			return failed(err, "moving volume %q", names[0])
+			return cli.Failed(err, "moving volume %q", names[0])
 		}
 	}
-	m := newMonitorFor(s, cluster, &o.read)
+	m := wait.NewMonitorFor(s, cluster, &o.read)
 	var moves []*api.VolumeMove
 	for _, name := range names {
-		move, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.VolumeMove, error) {
+		move, err := cli.Write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.VolumeMove, error) {
 			if o.cancel {
 				return cluster.CancelVolumeMove(ctx, name, api.VolumeLocation{Node: o.From}, w)
 			}
@@ -97,37 +99,37 @@ func moveVolumes(ctx context.Context, s *session, cluster api.Cluster, o *volume
 			err = fmt.Errorf("%w. The volumes before it are still moving: to keep them together, run 'cube volume move -cancel %s'", err, strings.Join(names[:len(moves)], " "))
 		}
 		if err != nil {
-			return failed(err, "moving volume %q", name)
+			return cli.Failed(err, "moving volume %q", name)
 		}
 		verb := "Moving"
 		if o.cancel {
 			verb = "Cancelled the move of"
 		}
-		m.log(true, printable(verb+" volume "+name+" "+moveDirection(move)))
+		m.Log(true, cli.Printable(verb+" volume "+name+" "+moveDirection(move)))
 		moves = append(moves, move)
 	}
 	ctx, stop := s.Interrupt(ctx)
 	defer stop()
 	var result error
 	for i := 0; i < len(moves) && !o.cancel && !o.detach; i++ {
-		if err := followVolumeMove(ctx, m, cluster, moves[i]); err != nil {
-			return failed(err, "reading move status for volume %q", names[i])
+		if err := wait.ForVolumeMove(ctx, m, cluster, moves[i]); err != nil {
+			return cli.Failed(err, "reading move status for volume %q", names[i])
 		}
 		printMoveResult(ctx, m, cluster, moves[i])
 		if moves[i].Failure != "" {
-			result = exitCode(exitNotPlaced)
+			result = cli.ExitCode(cli.ExitNotPlaced)
 		}
 	}
-	if _, err := o.read.emit(s, moves); err != nil {
+	if _, err := o.read.Emit(s, moves); err != nil {
 		return err
 	}
 	return result
 }
 
 // printMoveResult prints the result of a move.
-func printMoveResult(ctx context.Context, m *monitor, cluster api.Cluster, move *api.VolumeMove) {
+func printMoveResult(ctx context.Context, m *wait.Monitor, cluster api.Cluster, move *api.VolumeMove) {
 	log := func(heading bool, format string, args ...any) {
-		m.log(heading, printable(fmt.Sprintf(format, args...)))
+		m.Log(heading, cli.Printable(fmt.Sprintf(format, args...)))
 	}
 	name := move.Volume.Name
 	switch {

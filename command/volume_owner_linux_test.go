@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/command/cli"
 )
 
 const dataVolume = `volume "data" { destination = "/data" }`
@@ -40,14 +41,14 @@ func TestEachJobGetsItsOwnVolume(t *testing.T) {
 		if err := os.WriteFile(file, []byte(fakeTask("shop", dataVolume)), 0o600); err != nil {
 			u.t.Fatal(err)
 		}
-		u.types(exitChanges, "task", "plan", file)
+		u.types(cli.ExitChanges, "task", "plan", file)
 		u.shows("Cube will create an empty volume data_shop for shop")
 		u.volumesAre()
 		u.types(0, "run", file)
 		u.shows("Cube will create an empty volume data_shop for shop")
 		u.runs(0, fakeTask("blog", dataVolume))
 		u.types(0, "run", "-namespace", "staging", file)
-		u.types(exitUnchanged, "task", "plan", file)
+		u.types(cli.ExitUnchanged, "task", "plan", file)
 		u.types(0, "task", "stop", "-purge", "shop")
 		u.waits(time.Minute)
 		u.types(0, "run", file)
@@ -246,7 +247,7 @@ func TestTasksOfOneJobDoNotMeetInVolume(t *testing.T) {
 
 		// A user may create the name on several nodes, one for each task.
 		u.types(0, "volume", "create", "-node", "n1", "data")
-		u.runs(exitNotPlaced, shop)
+		u.runs(cli.ExitNotPlaced, shop)
 		u.types(0, "task", "scale", "-detach", "shop/db", "0")
 		u.waits(time.Minute)
 		if v := u.volumesAre("data")[0]; len(v.Claims) > 0 {

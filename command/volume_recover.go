@@ -6,32 +6,34 @@ import (
 	"fmt"
 
 	"cube/api"
+	"cube/command/cli"
+	"cube/command/show"
 )
 
-func newVolumeRecover(m *Meta) *command {
+func newVolumeRecover(m *cli.Meta) *cli.Command {
 	var o restoreWaitFlags
 	var r api.VolumeRecovery
-	return &command{
-		meta: m, name: "volume recover", args: "<volume> [copy]", min: 1, max: 2, predict: predictVolumes,
-		namespaced: true, mayLoseData: true, replacesCopy: true,
-		synopsis: "Bring back data that was deleted or replaced",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "volume recover", Args: "<volume> [copy]", Min: 1, Max: 2, Predict: cli.PredictVolumes,
+		Namespaced: true, MayLoseData: true, ReplacesCopy: true,
+		Synopsis: "Bring back data that was deleted or replaced",
+		Description: `
 Nodes keep data that was deleted or replaced for 5 days. This command brings it back, and starts the volume's instances
 with it. It also switches to a copy that no instance uses, such as that of a lost machine that has returned.
 'cube volume status' shows the copies. If there is only one, you can leave out its ID.
 
 The volume's current data goes to the trash in turn, so you can change your mind. If the command fails, nothing is
 changed, and the exit code is 2.`,
-		example: `
+		Example: `
 $ cube volume recover db-data
 $ cube volume recover -accept-loss db-data_db db-data 7c1e04b9`,
-		flags: func(f *flag.FlagSet) {
+		Flags: func(f *flag.FlagSet) {
 			f.StringVar(&r.Node, "node", "", "`Node` that has the copy.")
 			f.StringVar(&r.Instance, "instance", "", "`Instance` that gets the copy, if several have such a volume.")
-			noUndoVar(f, &r.NoUndo)
+			cli.NoUndoVar(f, &r.NoUndo)
 			o.declare(f)
 		},
-		run: onCluster(&o.read, "recovering volume", func(ctx context.Context, s *session, c api.Cluster,
+		Run: cli.OnCluster(&o.read, "recovering volume", func(ctx context.Context, s *cli.Session, c api.Cluster,
 			args []string) error {
 			if len(args) > 1 {
 				r.Copy = args[1]
@@ -54,22 +56,22 @@ func undoHint(t *api.TrashedCopy) string {
 const trashTime = "2006-01-02 15:04 MST"
 
 // printTrash lists the copies in the nodes' trash, if there are any.
-func printTrash(s *session, f format, volumes []*api.VolumeView) {
-	t := newTable("Name", "Copy", "Node", "Size", "Why", "Kept Until", "Path")
-	t.noTruncate, t.optional = []string{"Name", "Copy"}, []string{"Path"}
+func printTrash(s *cli.Session, f cli.Format, volumes []*api.VolumeView) {
+	t := cli.NewTable("Name", "Copy", "Node", "Size", "Why", "Kept Until", "Path")
+	t.NoTruncate, t.Optional = []string{"Name", "Copy"}, []string{"Path"}
 	for _, v := range volumes {
 		for _, c := range v.Trash {
 			why := "replaced "
 			if c.Move == "" {
 				why = "deleted "
 			}
-			size := volumeSize(&api.VolumeView{NodeVolume: api.NodeVolume{Size: c.Size}})
-			t.add(c.Volume, f.id(c.ID), volumeNode(v), size, why+f.ago(c.At), c.Until.Format(trashTime), c.Path)
+			size := show.VolumeSize(&api.VolumeView{NodeVolume: api.NodeVolume{Size: c.Size}})
+			t.Add(c.Volume, f.ID(c.ID), show.VolumeNode(v), size, why+f.Ago(c.At), c.Until.Format(trashTime), c.Path)
 		}
 	}
-	if len(t.rows) > 0 {
-		s.section("Trash")
-		s.printTable(f, t)
-		s.print("To bring a copy back, run 'cube volume recover <name> <copy>'\n")
+	if len(t.Rows) > 0 {
+		s.Section("Trash")
+		s.PrintTable(f, t)
+		s.Print("To bring a copy back, run 'cube volume recover <name> <copy>'\n")
 	}
 }

@@ -6,17 +6,19 @@ import (
 	"path"
 
 	"cube/api"
+	"cube/command/cli"
+	"cube/command/show"
 )
 
-func newVolumeRelease(m *Meta) *command {
-	var read readFlags
+func newVolumeRelease(m *cli.Meta) *cli.Command {
+	var read cli.ReadFlags
 	var on api.VolumeLocation
-	return &command{
-		meta: m, name: "volume release", args: "<name>", min: 1, max: 1, predict: predictVolumes,
-		mayLoseData: true, replacesCopy: true,
-		namespaced: true,
-		synopsis:   "Give up a volume that is lost",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "volume release", Args: "<name>", Min: 1, Max: 1, Predict: cli.PredictVolumes,
+		MayLoseData: true, ReplacesCopy: true,
+		Namespaced: true,
+		Synopsis:   "Give up a volume that is lost",
+		Description: `
 An instance that has written to a volume can only run on the node that stores the data. If the node or its disk is
 permanently lost, release the volume. The instance then starts with a new volume, which is empty unless it has a seed.
 To restore a backup instead, use 'cube volume restore'.
@@ -27,24 +29,25 @@ An instance also stays with a host path that it writes to. To let it go, give th
 
 No data is deleted. To get the data to another node, use 'cube volume move'. To give it to another
 job, use 'cube volume handover'.`,
-		example: "$ cube volume release -node n1 db-data",
-		flags: func(f *flag.FlagSet) {
+		Example: "$ cube volume release -node n1 db-data",
+		Flags: func(f *flag.FlagSet) {
 			f.StringVar(&on.Node, "node", "", "`Node` where the data was stored (name or ID).")
-			read.declareData(f)
+			read.DeclareData(f)
 		},
-		run: readAndShow(&read, "releasing volume %q", func(ctx context.Context, s *session, c api.Cluster,
+		Run: cli.ReadAndShow(&read, "releasing volume %q", func(ctx context.Context, s *cli.Session, c api.Cluster,
 			args []string) (*api.VolumeView, error) {
 			return changeVolume(ctx, s, c, on.Node, args[0], c.ReleaseVolume, on)
-		}, func(s *session, _ format, v *api.VolumeView) {
+		}, func(s *cli.Session, _ cli.Format, v *api.VolumeView) {
 			if path.IsAbs(v.Name) {
-				s.print(printable("Released "+v.Name+" on node "+volumeNode(v)+": "+boundTo(v)+" can now start on another node") + "\n")
+				s.Print(cli.Printable("Released "+v.Name+" on node "+show.VolumeNode(v)+": "+show.BoundTo(v)+
+					" can now start on another node") + "\n")
 				return
 			}
 			effect := released(v)
 			if len(v.Bindings) == 0 || (v.NodeStatus == api.NodeReady && !v.Gone && v.Problem == nil) {
 				effect = "the directory keeps its files, and belongs to no job"
 			}
-			s.print(printable("Released volume "+v.Name+" on node "+volumeNode(v)+": "+effect) + "\n")
+			s.Print(cli.Printable("Released volume "+v.Name+" on node "+show.VolumeNode(v)+": "+effect) + "\n")
 		}),
 	}
 }
@@ -52,7 +55,7 @@ job, use 'cube volume handover'.`,
 // released describes the effect of removing the volume's bindings.
 func released(v *api.VolumeView) string {
 	if v.Label.Kind == api.VolumeOwn {
-		return boundTo(v) + " can now start without its data"
+		return show.BoundTo(v) + " can now start without its data"
 	}
-	return boundTo(v) + " can now start on any node that has a volume named " + v.Name
+	return show.BoundTo(v) + " can now start on any node that has a volume named " + v.Name
 }

@@ -9,17 +9,19 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
+	"cube/command/cli"
+	"cube/command/wait"
 )
 
 // restoreWaitFlags holds the flags that 'cube volume restore' shares with 'cube volume recover'.
 type restoreWaitFlags struct {
-	read   readFlags
+	read   cli.ReadFlags
 	detach bool
 }
 
 func (o *restoreWaitFlags) declare(f *flag.FlagSet) {
 	f.BoolVar(&o.detach, "detach", false, "Do not wait for the data to be copied.")
-	o.read.declareData(f)
+	o.read.DeclareData(f)
 }
 
 // volumeRestoreFlags holds the flags for 'cube volume restore'.
@@ -28,14 +30,14 @@ type volumeRestoreFlags struct {
 	restoreWaitFlags
 }
 
-func newVolumeRestore(m *Meta) *command {
+func newVolumeRestore(m *cli.Meta) *cli.Command {
 	var o volumeRestoreFlags
-	return &command{
-		meta: m, name: "volume restore", args: "<volume> [backup]", min: 1, max: 2, predict: predictVolumes,
-		mayLoseData: true, replacesCopy: true,
-		namespaced: true,
-		synopsis:   "Restore a volume from a backup",
-		description: `
+	return &cli.Command{
+		Meta: m, Name: "volume restore", Args: "<volume> [backup]", Min: 1, Max: 2, Predict: cli.PredictVolumes,
+		MayLoseData: true, ReplacesCopy: true,
+		Namespaced: true,
+		Synopsis:   "Restore a volume from a backup",
+		Description: `
 Restores a volume's files from a backup, and starts its instances with them. The backup is an ID from
 'cube volume backup list', or "latest". This works even if the volume, its node or its job is gone. To get a dump, use
 'cube volume backup get' instead.
@@ -46,34 +48,35 @@ The data that the backup replaces is kept for 5 days, and 'cube volume recover' 
 nothing is changed, and the exit code is 2.
 
 If you press Ctrl-C, the command detaches and the restore continues. To cancel it, run 'cube volume move -cancel'.`,
-		example: `
+		Example: `
 $ cube volume restore -to n2 db-data latest
 $ cube volume restore -accept-loss db-data_db db-data 4f2a91c0
 $ cube volume restore -at "2026-12-28 14:03" db-data`,
-		flags: func(f *flag.FlagSet) {
+		Flags: func(f *flag.FlagSet) {
 			f.StringVar(&o.To, "to", "", "`Node` to restore to. Default: the volume's node, or the only ready node.")
-			noUndoVar(f, &o.NoUndo)
+			cli.NoUndoVar(f, &o.NoUndo)
 			declareBackupInstance(f, &o.VolumeBackupSelector)
 			declareBackupMoment(f, m, &o.VolumeBackupSelector)
 			o.declare(f)
 		},
-		run: onVolumeBackups(&o.read, "restoring volume", o.restore),
+		Run: onVolumeBackups(&o.read, "restoring volume", o.restore),
 	}
 }
 
-func (o *volumeRestoreFlags) restore(ctx context.Context, s *session, c api.Cluster, name string, rest []string) error {
+func (o *volumeRestoreFlags) restore(ctx context.Context, s *cli.Session, c api.Cluster, name string,
+	rest []string) error {
 	o.Backup = strings.Join(rest, "")
 	if o.Backup == "" && o.At.IsZero() {
 		return errors.New(`the backup is missing: specify an ID, "latest" or -at`)
 	}
 	noteUnusedLog(ctx, s, c, name, o.VolumeBackupSelector)
-	move, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.VolumeMove, error) {
+	move, err := cli.Write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.VolumeMove, error) {
 		return c.RestoreVolume(ctx, name, o.VolumeRestoreRequest, w)
 	})
 	if err != nil {
 		return err
 	}
-	from := fmt.Sprintf("backup %.8s, taken %s", move.Backup.ID, o.read.format(s).ago(move.Backup.Time))
+	from := fmt.Sprintf("backup %.8s, taken %s", move.Backup.ID, o.read.Format(s).Ago(move.Backup.Time))
 	if move.Backup.AfterStop {
 		from += ", after its job had stopped"
 	}
@@ -84,34 +87,34 @@ func (o *volumeRestoreFlags) restore(ctx context.Context, s *session, c api.Clus
 }
 
 // follow shows the progress and the result of a restore.
-func (o *restoreWaitFlags) follow(ctx context.Context, s *session, c api.Cluster, move *api.VolumeMove,
+func (o *restoreWaitFlags) follow(ctx context.Context, s *cli.Session, c api.Cluster, move *api.VolumeMove,
 	from string) error {
-	m := newMonitorFor(s, c, &o.read)
-	m.log(true, printable(fmt.Sprintf("Restoring volume %s to %s from %s", move.Volume.Name, move.ToName, from)))
-	defer s.printWarnings(move.Warnings)
+	m := wait.NewMonitorFor(s, c, &o.read)
+	m.Log(true, cli.Printable(fmt.Sprintf("Restoring volume %s to %s from %s", move.Volume.Name, move.ToName, from)))
+	defer s.PrintWarnings(move.Warnings)
 	if !o.detach {
-		if err := followVolumeMove(ctx, m, c, move); err != nil {
+		if err := wait.ForVolumeMove(ctx, m, c, move); err != nil {
 			return err
 		}
-		m.log(true, printable(restoreResult(move)))
+		m.Log(true, cli.Printable(restoreResult(move)))
 		logUndoHints(ctx, m, c, move)
-		if err := awaitReplay(ctx, s, m, c, move); err != nil {
+		if err := wait.ForReplay(ctx, s, m, c, move); err != nil {
 			return err
 		}
 	}
-	if _, err := o.read.emit(s, move); err != nil || move.Failure == "" {
+	if _, err := o.read.Emit(s, move); err != nil || move.Failure == "" {
 		return err
 	}
-	return exitCode(exitNotPlaced)
+	return cli.ExitCode(cli.ExitNotPlaced)
 }
 
 // logUndoHints says how to get back the data that a move has replaced.
-func logUndoHints(ctx context.Context, m *monitor, c api.Cluster, move *api.VolumeMove) {
+func logUndoHints(ctx context.Context, m *wait.Monitor, c api.Cluster, move *api.VolumeMove) {
 	volumes, _, _ := c.ListVolumes(ctx, api.Query{Prefix: move.Volume.Name}) // 'cube volume list' says the same.
 	for _, v := range volumes {
 		for _, t := range v.Trash {
 			if t.Move == move.ID {
-				m.log(false, printable(undoHint(&t)))
+				m.Log(false, cli.Printable(undoHint(&t)))
 			}
 		}
 	}

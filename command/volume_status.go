@@ -9,25 +9,27 @@ import (
 	"cube/api"
 	"cube/api/brief"
 	"cube/api/wording"
+	"cube/command/cli"
+	"cube/command/show"
 )
 
-func newVolumeStatus(m *Meta) *command {
-	var read readFlags
-	return &command{
-		meta: m, name: "volume status", args: "<name>", min: 1, max: 1, predict: predictVolumes,
-		namespaced: true,
-		synopsis:   "Show a volume and the instances that use it",
-		description: `
+func newVolumeStatus(m *cli.Meta) *cli.Command {
+	var read cli.ReadFlags
+	return &cli.Command{
+		Meta: m, Name: "volume status", Args: "<name>", Min: 1, Max: 1, Predict: cli.PredictVolumes,
+		Namespaced: true,
+		Synopsis:   "Show a volume and the instances that use it",
+		Description: `
 Shows a volume and the instances that use it. If multiple nodes have a volume with this name, shows all of them.`,
-		example: "$ cube volume status db-data",
-		flags:   read.declare,
-		run: readAndShow(&read, "reading volume %q", func(ctx context.Context, s *session, c api.Cluster,
+		Example: "$ cube volume status db-data",
+		Flags:   read.Declare,
+		Run: cli.ReadAndShow(&read, "reading volume %q", func(ctx context.Context, s *cli.Session, c api.Cluster,
 			args []string) ([]*api.VolumeView, error) {
 			namespace, name, err := splitVolumeName(s, args[0])
 			if err != nil {
 				return nil, err
 			}
-			all, err := query(ctx, s, &read, func(ctx context.Context, q api.Query) ([]*api.VolumeView,
+			all, err := cli.Query(ctx, s, &read, func(ctx context.Context, q api.Query) ([]*api.VolumeView,
 				api.ReadMeta, error) {
 				q.Prefix = name
 				return c.ListVolumes(ctx, q)
@@ -40,15 +42,15 @@ Shows a volume and the instances that use it. If multiple nodes have a volume wi
 				err = api.Errorf(api.CodeNotFound, "volume %q not found", args[0])
 			}
 			return found, err
-		}, func(s *session, f format, found []*api.VolumeView) {
+		}, func(s *cli.Session, f cli.Format, found []*api.VolumeView) {
 			existing := slices.DeleteFunc(slices.Clone(found), (*api.VolumeView).Deleted)
 			if len(existing) == 0 {
-				s.print("The volume was deleted\n")
+				s.Print("The volume was deleted\n")
 			}
 			defer printTrash(s, f, found)
 			for i, v := range existing {
 				if i > 0 {
-					s.print("\n")
+					s.Print("\n")
 				}
 				printVolume(s, f, v)
 			}
@@ -56,83 +58,83 @@ Shows a volume and the instances that use it. If multiple nodes have a volume wi
 	}
 }
 
-func printVolume(s *session, f format, v *api.VolumeView) {
-	var b block
-	b.add("Name", "%s", v.Name)
-	b.add("Node", "%s (%s), %s", printable(v.NodeName), f.id(v.NodeID), cmp.Or(v.NodeStatus, "removed"))
-	b.addIf("Job", printable(v.Label.Owner))
-	b.addIf("Path", v.Path)
+func printVolume(s *cli.Session, f cli.Format, v *api.VolumeView) {
+	var b cli.Block
+	b.Add("Name", "%s", v.Name)
+	b.Add("Node", "%s (%s), %s", cli.Printable(v.NodeName), f.ID(v.NodeID), cmp.Or(v.NodeStatus, "removed"))
+	b.AddIf("Job", cli.Printable(v.Label.Owner))
+	b.AddIf("Path", v.Path)
 	if v.ID != "" {
-		b.add("Copy", "%s", printable(f.id(v.ID)))
+		b.Add("Copy", "%s", cli.Printable(f.ID(v.ID)))
 	}
-	b.addIf("State", string(v.State))
-	b.add("Access", "%s", accessText(v))
+	b.AddIf("State", string(v.State))
+	b.Add("Access", "%s", show.AccessText(v))
 	if list := v.Namespaces.String(); list != api.DefaultNamespace {
-		b.add("Namespaces", "%s", list)
+		b.Add("Namespaces", "%s", list)
 	}
-	b.add("Size", "%s", volumeSize(v))
-	b.add("Backup", "%s", lastBackup(f, v))
-	b.add("From", "%s", printable(volumeSource(v)))
+	b.Add("Size", "%s", show.VolumeSize(v))
+	b.Add("Backup", "%s", show.LastBackup(f, v))
+	b.Add("From", "%s", cli.Printable(show.VolumeSource(v)))
 	if v.Made != nil {
-		b.add("Created", "%s", f.ago(v.Made.At))
+		b.Add("Created", "%s", f.Ago(v.Made.At))
 	}
 	if !v.StartedEmpty.IsZero() {
-		b.add("Started Empty", "%s, although it had files before", f.ago(v.StartedEmpty))
+		b.Add("Started Empty", "%s, although it had files before", f.Ago(v.StartedEmpty))
 	}
-	b.add("Used By", "%s", v.Hold)
+	b.Add("Used By", "%s", v.Hold)
 	if len(v.Bindings) > 0 {
-		b.add("Data Of", "%s", printable(boundTo(v)))
+		b.Add("Data Of", "%s", cli.Printable(show.BoundTo(v)))
 	}
 	if p := v.Problem; p != nil {
-		b.add("Problem", "%s", printable(p.Reason+" "+p.Hint))
+		b.Add("Problem", "%s", cli.Printable(p.Reason+" "+p.Hint))
 	}
 	if m := v.Move; m != nil {
-		b.add("Move", "%s", printable(moveDirection(m)+": "+volumeMoveText(m)))
+		b.Add("Move", "%s", cli.Printable(moveDirection(m)+": "+show.VolumeMoveText(m)))
 	}
-	s.print(b.render(s.style))
+	s.Print(b.Render(s.Style))
 	for _, store := range v.Backups {
 		printBackupStatus(s, f, store)
 	}
 	if len(v.Claims) == 0 {
 		return
 	}
-	s.section("Instances")
-	t := newTable("ID", "Instance", "Access", "Desired", "Status")
-	t.colorColumn(4, s.style.state)
+	s.Section("Instances")
+	t := cli.NewTable("ID", "Instance", "Access", "Desired", "Status")
+	t.ColorColumn(4, s.Style.State)
 	for _, c := range v.Claims {
-		t.add(f.id(c.Allocation), c.Name, c.Access, c.Desired.String(), c.Phase.String())
+		t.Add(f.ID(c.Allocation), c.Name, c.Access, c.Desired.String(), c.Phase.String())
 	}
-	s.printTable(f, t)
+	s.PrintTable(f, t)
 }
 
-func printBackupStatus(s *session, f format, store api.VolumeBackupStatus) {
-	s.section("Backups in " + printable(store.To))
-	var b block
+func printBackupStatus(s *cli.Session, f cli.Format, store api.VolumeBackupStatus) {
+	s.Section("Backups in " + cli.Printable(store.To))
+	var b cli.Block
 	switch {
 	case !store.Stopped.IsZero():
-		b.add("Schedule", "one last backup is due, because the job stopped %s", f.ago(store.Stopped))
+		b.Add("Schedule", "one last backup is due, because the job stopped %s", f.Ago(store.Stopped))
 	case store.Every > 0:
-		b.add("Schedule", "every %s", brief.Duration(store.Every))
+		b.Add("Schedule", "every %s", brief.Duration(store.Every))
 	default:
-		b.add("Schedule", "off")
+		b.Add("Schedule", "off")
 	}
 	if !store.LastGood.IsZero() {
-		b.add("Latest", "%s, %s", f.ago(store.LastGood), wording.Size(store.Size))
-		b.add("Read Back", "%s", f.ago(store.ReadBack))
+		b.Add("Latest", "%s, %s", f.Ago(store.LastGood), wording.Size(store.Size))
+		b.Add("Read Back", "%s", f.Ago(store.ReadBack))
 	}
 	if l := store.Log; l != nil {
-		b.add("Log", "%s", logPeriod(s, l))
+		b.Add("Log", "%s", logPeriod(s, l))
 		if !l.Gap.IsZero() {
-			b.add("Last Gap", "began at %s", localMoment(s, l.Gap))
+			b.Add("Last Gap", "began at %s", localMoment(s, l.Gap))
 		}
-		b.addIf("Log Error", printable(l.Error))
+		b.AddIf("Log Error", cli.Printable(l.Error))
 	}
-	b.addIf("Error", printable(store.Error))
-	b.addIf("Damage", printable(store.Damage))
-	s.print(b.render(s.style))
+	b.AddIf("Error", cli.Printable(store.Error))
+	b.AddIf("Damage", cli.Printable(store.Damage))
+	s.Print(b.Render(s.Style))
 }
 
-func logPeriod(s *session, l *api.LogBackupStatus) string {
+func logPeriod(s *cli.Session, l *api.LogBackupStatus) string {
 	since := localMoment(s, l.Since.Add(time.Second))
 	switch {
 	case l.Starting:

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"cube/command/cli"
 )
 
 func TestPlanAndRunGiveTheSameWarnings(t *testing.T) {
@@ -32,7 +34,7 @@ task "worker" { driver = "fake" }`
 			return u.stderr.String()
 		}
 		offline := warnings(2, 0, "task", "validate")
-		planned := warnings(3, exitChanges, "task", "plan")
+		planned := warnings(3, cli.ExitChanges, "task", "plan")
 		if ran := warnings(3, 0, "run", "-detach"); ran != planned || !strings.HasPrefix(ran, offline) {
 			u.t.Errorf("validate:\n%s\nplan:\n%s\nrun:\n%s", offline, planned, ran)
 		}

@@ -17,6 +17,7 @@ import (
 	"cube/api"
 	"cube/api/rest"
 	"cube/command"
+	"cube/command/cli"
 )
 
 // patience is how long the operator watches a command before it presses Ctrl-C.
@@ -92,7 +93,7 @@ func (o *operator) cube(line string) screen {
 		return response, err
 	}))
 	var out, err log
-	meta := &command.Meta{Stdin: strings.NewReader(o.stdin), Stdout: &out, Stderr: &err, Context: ctx, Now: time.Now,
+	meta := &cli.Meta{Stdin: strings.NewReader(o.stdin), Stdout: &out, Stderr: &err, Context: ctx, Now: time.Now,
 		Getenv:  o.getenv,
 		Environ: func() []string { return []string{"DOCKER_HOST=unix:///none"} },
 		Size:    func() (int, int, bool) { return 0, 0, false },

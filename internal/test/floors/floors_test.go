@@ -148,11 +148,11 @@ func TestOnlyTheRunnerSteps(t *testing.T) {
 // TestProjectFiles keeps the command line from opening a project's files without the checks of package project.
 func TestProjectFiles(t *testing.T) {
 	opens := regexp.MustCompile(`^(os\.(Open.*|ReadFile|WriteFile|Create|DirFS|CopyFS|Link)|filepath\.Walk.*|` +
-		`ociarchive\.(PackArtifact|WriteFile)|filecopy\.OpenLocal|outbound\.Read.*|openFile|readKeyFile)$`)
+		`ociarchive\.(PackArtifact|WriteFile)|filecopy\.OpenLocal|outbound\.Read.*|OpenFile|readKeyFile)$`)
 	// These only open the system's files, the user's settings, and paths from the command line.
-	exempt := strings.Fields(`agent_reload.go certificate_set.go credential_precedence.go file_io.go login_file.go
-		open_browser.go operator_backup_restore.go recovery_key_flag.go task_cp.go
-		task_dispatch.go import_source.go settings_file.go`)
+	exempt := strings.Fields(`agent_reload.go certificate_set.go operator_backup_restore.go settings_file.go
+		task_cp.go task_dispatch.go cli/credential_precedence.go cli/file_io.go cli/login_file.go cli/open_browser.go
+		cli/recovery_key_flag.go submit/import_source.go`)
 	for _, s := range tree(t) {
 		if s.test || !within(s.pkg, "command") || s.pkg == "command/project" ||
 			slices.Contains(exempt, strings.TrimPrefix(s.path, "command/")) {

@@ -1,0 +1,90 @@
+package cli
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/agext/levenshtein"
+)
+
+// reorder separates flags from positional arguments so that they can be interspersed. (Package flag stops parsing at
+// the first non-flag argument.) Negative numbers, "-" (standard input) and everything after "--" are treated as
+// positional. With takesCommand, so is everything from the second positional argument on.
+func reorder(f *flag.FlagSet, args []string, takesCommand bool) (flags, rest []string, err error) {
+	for i := 0; i < len(args); i++ {
+		arg := args[i]
+		if arg == "--" {
+			return flags, append(rest, args[i+1:]...), nil
+		}
+		if len(arg) < 2 || arg[0] != '-' {
+			if takesCommand && len(rest) == 1 {
+				return flags, append(rest, args[i:]...), checkNoTarget(args[i:])
+			}
+			rest = append(rest, arg)
+			continue
+		}
+		name, _, hasValue := strings.Cut(strings.TrimPrefix(arg[1:], "-"), "=")
+		known := f.Lookup(name)
+		if known == nil {
+			if _, err := strconv.Atoi(name); err == nil { // a negative number
+				rest = append(rest, arg)
+				continue
+			}
+			return nil, nil, unknownFlag(f, name)
+		}
+		flags = append(flags, arg)
+		if hasValue || isBool(known) {
+			continue
+		}
+		if i+1 == len(args) {
+			return nil, nil, fmt.Errorf("flag -%s requires a value", name)
+		}
+		i++
+		flags = append(flags, args[i])
+	}
+	return flags, rest, nil
+}
+
+// checkNoTarget refuses a command without -- in front whose flags may be meant to say where it runs.
+func checkNoTarget(command []string) error {
+	for _, arg := range command {
+		flag, _, _ := strings.Cut(arg, "=")
+		name := strings.TrimLeft(flag, "-")
+		if name != flag && slices.Contains([]string{"address", "namespace", "instance", "part", "fresh"}, name) {
+			return fmt.Errorf("put %s before the command if it is for Cube, or else put -- before %s", flag, command[0])
+		}
+	}
+	return nil
+}
+
+func isBool(f *flag.Flag) bool {
+	b, ok := f.Value.(interface{ IsBoolFlag() bool })
+	return ok && b.IsBoolFlag()
+}
+
+func unknownFlag(f *flag.FlagSet, name string) error {
+	if name == "previous" && f.Lookup("since") != nil { // as in 'kubectl logs'
+		return errors.New("unknown flag -previous. To look further back, use -since, as in -since 1h")
+	}
+	var known []string
+	f.VisitAll(func(f *flag.Flag) { known = append(known, f.Name) })
+	if near := Nearest(name, known); near != "" {
+		return fmt.Errorf("unknown flag -%s. Did you mean -%s?", name, near)
+	}
+	return fmt.Errorf("unknown flag -%s", name)
+}
+
+// Nearest returns the candidate most similar to the given word, or "" if there is no close match.
+func Nearest(word string, candidates []string) string {
+	best, bestDistance := "", len(word)/3+2
+	for _, c := range candidates {
+		if d := levenshtein.Distance(word, c, nil); d < bestDistance {
+			best, bestDistance = c, d
+		}
+	}
+	return best
+}

@@ -1,0 +1,34 @@
+package cli
+
+import (
+	"context"
+	"strings"
+
+	"cube/api"
+)
+
+// SplitName splits "job/task". The task is empty if only a job is given.
+func SplitName(name string) (job, task string) {
+	job, task, _ = strings.Cut(name, "/")
+	return job, task
+}
+
+// TaskPath returns "job/task", or only the job if the task has the same name.
+func TaskPath(job, task string) string {
+	if api.ShortName(job) == task {
+		return job
+	}
+	return job + "/" + task
+}
+
+// JobIfAny returns nil if there is no such job.
+func JobIfAny(ctx context.Context, cluster api.Cluster, name string) (*api.JobStatus, error) {
+	status, _, err := cluster.Job(ctx, name, api.Query{})
+	switch {
+	case err == nil:
+		return status, nil
+	case api.CodeOf(err) != api.CodeNotFound:
+		return nil, err
+	}
+	return nil, nil
+}

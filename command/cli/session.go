@@ -1,0 +1,93 @@
+package cli
+
+import (
+	"flag"
+	"fmt"
+
+	"cube/api"
+)
+
+// Session holds the state of a single command invocation.
+type Session struct {
+	*Meta
+	Style     Style
+	Flags     GeneralFlags
+	errorCode int       // exit code to use on error
+	TypedName string    // the first argument of a command with JobArg, without the namespace that was added
+	explainer Explainer // nil unless the command has called ExplainWith
+}
+
+// Explainer knows what the user wrote, where the servers only saw a file that the command generated from it.
+type Explainer interface {
+	// Relocate replaces the positions in an error or a warning with those that the user knows.
+	Relocate(message string) string
+	// Hint prints what to do about an error, if it knows. The error itself has been printed.
+	Hint(s *Session, err error)
+}
+
+// ExplainWith passes the errors and warnings that the session prints from now on through e.
+func (s *Session) ExplainWith(e Explainer) { s.explainer = e }
+
+func (s *Session) relocate(message string) string {
+	if s.explainer == nil {
+		return message
+	}
+	return s.explainer.Relocate(message)
+}
+
+// GeneralFlags are the flags shared by all commands. Offline commands omit -address.
+type GeneralFlags struct {
+	Address string
+	noColor bool
+	Consent api.Consent
+
+	Namespace         string // from -namespace or CUBE_NAMESPACE; "" if neither is set
+	ExplicitNamespace bool   // -namespace is set
+}
+
+func (g *GeneralFlags) declare(f *flag.FlagSet, offline bool) {
+	if !offline {
+		f.StringVar(&g.Address, "address", "",
+			"`Address` of the agent: http://host:port, host:port or unix:///path. Default: the CUBE_ADDR environment variable, your latest login, or http://127.0.0.1:5555.")
+	}
+	f.BoolVar(&g.noColor, "no-color", false,
+		"Disable colored output. You can also set the NO_COLOR environment variable.")
+}
+
+// Cluster returns a client for the agent.
+func (s *Session) Cluster() (api.Cluster, error) {
+	address := s.Flags.Address
+	if address == "" {
+		address = s.Getenv("CUBE_ADDR")
+	}
+	cluster, err := s.Connect(address)
+	if err != nil {
+		return nil, Failed(err, "connecting")
+	}
+	return cluster, nil
+}
+
+// Width returns the width of the terminal, or 0 if there is none.
+func (s *Session) Width() int {
+	columns, _, ok := s.Size()
+	if !ok {
+		return 0
+	}
+	return columns
+}
+
+// Print writes text to standard output as it is.
+func (s *Session) Print(text string) { fmt.Fprint(s.Stdout, text) }
+
+// PrintTable prints t, truncated to fit the terminal. The -verbose flag disables truncation, because truncated IDs are
+// useless.
+func (s *Session) PrintTable(f Format, t *Table) {
+	width := s.Width()
+	if f.Verbose {
+		width = 0
+	}
+	s.Print(t.Render(s.Style, width))
+}
+
+// Section prints a blank line followed by a heading.
+func (s *Session) Section(title string) { s.Print("\n" + s.Style.Heading(title) + "\n") }

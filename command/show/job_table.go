@@ -1,0 +1,65 @@
+package show
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	"cube/api"
+	"cube/command/cli"
+)
+
+// Jobs prints a table of jobs, or a hint if there are none.
+func Jobs(s *cli.Session, f cli.Format, jobs []*api.JobSummary) {
+	if len(jobs) == 0 {
+		s.Print("No jobs. To create and run an example: cube task init && cube task run" + s.RepeatNamespace() +
+			" web.hcl\n")
+		return
+	}
+	t := cli.NewTable("Name", "Type", "Priority", "Status", "Running", "Submitted")
+	t.ColorColumn(3, s.Style.State)
+	for _, j := range jobs {
+		t.Add(j.Name, string(j.Type), strconv.Itoa(j.Priority), j.Status, RunningOf(j), f.Ago(j.SubmittedAt))
+	}
+	s.PrintTable(f, t)
+}
+
+// RunningOf formats the running and desired instance counts, such as "2/3". Completed instances count as running.
+func RunningOf(j *api.JobSummary) string {
+	running := j.Counts.Running + j.Answering + j.Counts.Complete
+	if j.Unconfirmed > 0 {
+		return fmt.Sprintf("%d/%d (%d unconfirmed)", running, j.Desired, j.Unconfirmed)
+	}
+	if j.Counts.Complete > 0 && (j.Type == api.JobService || j.Counts.Queued > 0) {
+		return fmt.Sprintf("%d/%d (%d complete)", running, j.Desired, j.Counts.Complete)
+	}
+	return fmt.Sprintf("%d/%d", running, j.Desired)
+}
+
+// ArrayProgress counts the instances of a job array, such as "12 of 50 complete, 3 running, 35 queued".
+func ArrayProgress(j *api.JobSummary) string {
+	c := &j.Counts
+	text := fmt.Sprintf("%d of %d complete", c.Complete, j.Desired)
+	words := []string{"running", "starting", "queued", "failed", "lost", "unknown"}
+	for i, n := range []int{c.Running, c.Pending + c.Preparing, c.Queued, c.Failed, c.Lost, c.Unknown} {
+		if n > 0 {
+			text += fmt.Sprintf(", %d %s", n, words[i])
+		}
+	}
+	return text
+}
+
+// WithoutEarlierRuns omits the queued and finished runs of periodic and parameterized jobs, except for the latest run
+// of each. It also omits finished release steps and consoles.
+func WithoutEarlierRuns(jobs []*api.JobSummary) []*api.JobSummary {
+	latest := map[string]uint64{}
+	for _, j := range jobs {
+		if !j.OneOff {
+			latest[j.Parent] = max(latest[j.Parent], j.CreateIndex)
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(jobs), func(j *api.JobSummary) bool {
+		idle := j.Stopped || j.Status == api.JobQueued || j.Status == api.JobComplete || j.Status == api.JobFailed
+		return j.Parent != "" && idle && (j.OneOff || j.CreateIndex < latest[j.Parent])
+	})
+}

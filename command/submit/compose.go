@@ -1,0 +1,303 @@
+package submit
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"cube/api"
+	"cube/api/brief"
+	"cube/command/cli"
+	"cube/command/compose"
+	"cube/command/project"
+	"cube/jobspec"
+	"cube/jobspec/convert"
+)
+
+// composeInput is a Compose project, and the task file that stands for it.
+type composeInput struct {
+	project  *compose.Project
+	job      *convert.ComposeJob
+	origin   origin
+	current  *api.Job          // set by checkJobs, if the cluster has the job
+	projects map[string]string // of the other jobs that checkJobs has seen
+}
+
+// isCompose reports whether the file is a Compose file, or the directory of a Compose project.
+func (f Source) isCompose() bool {
+	return fileFormat(f.Path) == formatCompose || f.project || (cli.IsDirectory(f.Path) && isComposeDirectory(f.Path))
+}
+
+// isComposeDirectory reports whether dir has a Compose file with a default name, or a .env file that names the files.
+func isComposeDirectory(dir string) bool {
+	if compose.Find(dir) != "" {
+		return true
+	}
+	env, _ := new(Files).reader(filepath.Join(dir, DefaultFile))(filepath.Join(dir, ".env"))
+	return compose.NamesFiles(env)
+}
+
+// composeOptions says how to read a Compose project. Like Compose's -f, naming a file leaves out the override file.
+func (v *Inputs) composeOptions(s *cli.Session, file Source) (compose.Options, error) {
+	o := compose.Options{Dir: file.Path, Shell: map[string]string{}, Variables: map[string]string{},
+		Namespace: s.Flags.Namespace, Profiles: v.profiles}
+	if !cli.IsDirectory(file.Path) {
+		name, source, err := v.Files.readSource(s.Stdin, file)
+		if err != nil {
+			return o, err
+		}
+		o.Dir = filepath.Dir(name)
+		o.File = &compose.File{Name: name, Text: string(source)}
+	}
+	if err := project.CheckNamed(o.Dir, v.Files.allowed...); err != nil {
+		return o, cli.Failed(withAllowHint(err), "reading %q", file.Path)
+	}
+	inside := filepath.Join(o.Dir, DefaultFile)
+	repository := v.Files.repository(inside)
+	o.Exists = repository.Exists
+	o.ReadEnv = v.Files.reader(inside)
+	o.ReadCompose = func(path string) (string, error) { return readProjectFile(repository, path, api.MaxSourceBytes) }
+	for _, entry := range s.Environ() {
+		name, value, _ := strings.Cut(entry, "=")
+		if variable, ok := strings.CutPrefix(name, variablePrefix); ok {
+			o.Variables[variable] = value
+		} else if !s.SignsInWith(name, value) { // A project can come from anyone.
+			o.Shell[name] = value
+		}
+	}
+	given, err := v.collect(s.Meta, nil)
+	if err != nil {
+		return o, err
+	}
+	maps.Copy(o.Variables, given)
+	return o, nil
+}
+
+// loadCompose reads a Compose project, and says what may surprise.
+func (v *Inputs) loadCompose(ctx context.Context, s *cli.Session, file Source) (*compose.Project, error) {
+	o, err := v.composeOptions(s, file)
+	if err != nil {
+		return nil, err
+	}
+	if v.forCluster {
+		o.Deployed = func(project string) (*api.JobStatus, error) {
+			cluster, err := s.Cluster()
+			if err != nil {
+				return nil, err
+			}
+			return cli.JobIfAny(ctx, cluster, composeJobName(o.Namespace, project))
+		}
+	}
+	p, err := compose.Load(ctx, o)
+	if err != nil {
+		return nil, cli.Failed(err, "reading the Compose project")
+	}
+	for _, service := range p.Kept {
+		task := s.HintName(composeJobName(o.Namespace, p.Name)) + "/" + convert.TaskName(service)
+		fmt.Fprintf(s.Stderr, "Service %s keeps running, although its profile is off. To stop it: cube stop %s\n",
+			cli.Printable(service), task)
+	}
+	if len(p.FromShell) > 0 {
+		fmt.Fprintf(s.Stderr, "Using %s from your shell's environment\n",
+			cli.Printable(strings.Join(p.FromShell, ", ")))
+	}
+	if len(p.Unset) > 0 {
+		fmt.Fprintf(s.Stderr, "Warning: not set, and so empty: %s\n", cli.Printable(brief.List(p.Unset, 10)))
+	}
+	return p, nil
+}
+
+// readCompose generates the task file for a Compose project.
+func (p *Project) readCompose(ctx context.Context) (api.Submission, error) {
+	loaded, err := p.inputs.loadCompose(ctx, p.s, p.source)
+	if err != nil {
+		return api.Submission{}, err
+	}
+	job, err := convert.Compose(&loaded.Project, convert.Options{FileName: loaded.MainFile})
+	if err != nil {
+		return api.Submission{}, cli.Failed(err, "reading the Compose project")
+	}
+	p.inputs.Files.secret = loaded.SecretFiles
+	p.compose = &composeInput{project: loaded, job: job, origin: originOf(ctx, p.s, loaded.Dir),
+		projects: map[string]string{}}
+	p.s.ExplainWith(p.compose)
+	return api.Submission{Source: string(job.HCL), FileName: loaded.MainFile, Variables: job.Variables}, nil
+}
+
+// checkJobs refuses a project that would take another's job, lose its own, or expects to share something with another.
+// c may be nil.
+func (c *composeInput) checkJobs(ctx context.Context, s *cli.Session, cluster api.Cluster, sub api.Submission) error {
+	if c == nil {
+		return nil
+	}
+	name := composeJobName(sub.Namespace, c.project.Name)
+	status, err := cli.JobIfAny(ctx, cluster, name)
+	if err != nil {
+		return err
+	}
+	var current *api.Job
+	var volumes []*api.VolumeView // only for a new job
+	if status != nil {
+		current = status.Job
+		c.current = current
+		err = c.job.CheckCurrent(current)
+	} else {
+		c.noteUnset(s)
+		volumes, _, err = cluster.ListVolumes(ctx, api.Query{})
+	}
+	if err != nil {
+		return err
+	}
+	if err := c.checkOrigin(s, name, current, volumes); err != nil {
+		return err
+	}
+	added := addedMounts(sub, current)
+	if current != nil && len(added) == 0 && !c.job.MayShare() {
+		return nil
+	}
+	return eachNeighbor(ctx, cluster, name, func(other *api.Job) error {
+		if err := c.checkRenamed(s, name, other, volumes); err != nil {
+			return err
+		}
+		if err := c.job.CheckNeighbor(other); err != nil && !other.Stopped {
+			return err
+		}
+		return c.checkSharedFiles(ctx, s, name, added, other)
+	})
+}
+
+// noteUnset names the entries of an environment that have no value. Compose also removes those from the image's.
+func (c *composeInput) noteUnset(s *cli.Session) {
+	unset := map[string]bool{}
+	for _, service := range c.project.Services {
+		for name, value := range service.Environment {
+			if value == nil {
+				unset[name] = true
+			}
+		}
+	}
+	if len(unset) > 0 {
+		fmt.Fprintf(s.Stderr, "Not set, so an image's own value applies, unlike under Compose: %s\n",
+			cli.Printable(brief.List(cli.SortedKeys(unset), 10)))
+	}
+}
+
+// addedMounts returns the mounts of a project that its job lacks. current may be nil.
+func addedMounts(sub api.Submission, current *api.Job) []diskMount {
+	file, err := jobspec.ParseSubmission(sub)
+	if err != nil {
+		return nil // The servers report it.
+	}
+	had := diskMounts(cmp.Or(current, &api.Job{}))
+	return slices.DeleteFunc(diskMounts(file.Jobs[0]), func(m diskMount) bool { return slices.Contains(had, m) })
+}
+
+// eachNeighbor calls check for the other services in the namespace of a job, until it fails.
+func eachNeighbor(ctx context.Context, cluster api.Cluster, name string, check func(*api.Job) error) error {
+	jobs, _, err := cluster.ListJobs(ctx, api.Query{})
+	if err != nil {
+		return err
+	}
+	for _, j := range jobs {
+		if j.Name == name || j.Type != api.JobService || api.NamespaceOf(j.Name) != api.NamespaceOf(name) {
+			continue
+		}
+		other, err := cli.JobIfAny(ctx, cluster, j.Name)
+		if other != nil {
+			err = check(other.Job)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func composeJobName(namespace, project string) string {
+	return api.ResolveName(namespace, convert.JobName(project))
+}
+
+// checkKept refuses to change a service whose profile is off. It may have been started with variables that are no
+// longer set. c may be nil.
+func (c *composeInput) checkKept(ctx context.Context, cluster api.Cluster, sub api.Submission) error {
+	if c == nil || len(c.project.Kept) == 0 {
+		return nil
+	}
+	f, err := cluster.PlanJobs(ctx, sub)
+	if err != nil {
+		return err
+	}
+	for _, service := range c.project.Kept {
+		replaced := func(t api.TaskForecast) bool { return t.Task == c.job.Tasks[service] && t.Replace > 0 }
+		if slices.ContainsFunc(f.Jobs[0].Tasks, replaced) {
+			return api.Errorf(api.CodeConflict, "this would update service %s, whose profile is off. Stop it, or add -profile %s", service, c.project.Services[service].Profiles[0])
+		}
+	}
+	return nil
+}
+
+// checkData refuses to start empty where Compose has left data, and warns about starting beside Compose. c may be nil.
+func (c *composeInput) checkData(ctx context.Context, s *cli.Session, cluster api.Cluster, sub api.Submission) error {
+	if c == nil || api.IsPreview(sub.Namespace) {
+		return nil
+	}
+	err := checkExistingData(ctx, s, cluster, sub,
+		formerProject{name: c.project.Name, volumes: c.job.Volumes, external: c.job.External, tasks: c.job.Tasks})
+	if err != nil {
+		return err
+	}
+	starts := c.current == nil || c.current.Stopped
+	if starts && runsUnderCompose(ctx, s, c.project.Name) { // No refusal: it may be a developer's own copy.
+		fmt.Fprintf(s.Stderr, "Warning: Compose still runs this project on this computer, so it would run twice. To stop that copy, run 'docker compose -p %s stop'\n", c.project.Name)
+	}
+	return nil
+}
+
+// runsUnderCompose reports whether the local Docker engine is known to run a service of the project.
+func runsUnderCompose(ctx context.Context, s *cli.Session, project string) bool {
+	ctx, cancel := context.WithTimeout(ctx, engineQueryTimeout)
+	defer cancel()
+	// The project's label is not enough, because any container inherits it from an image that Compose has built.
+	ids, err := runDocker(ctx, s, "ps", "--quiet", "--filter=label="+composeProjectLabel+"="+project,
+		"--filter=label=com.docker.compose.oneoff=False")
+	return err == nil && len(ids) > 0
+}
+
+// noteEdits names the local files of a read-only mount that differ from those of the running version. Within a
+// directory, only their times can tell. c may be nil.
+func (c *composeInput) noteEdits(ctx context.Context, s *cli.Session, root *project.Root, task string, a api.Artifact,
+	source, digest string) {
+	if c == nil || c.current == nil || c.current.Task(task) == nil {
+		return
+	}
+	differs := func(o api.Artifact) bool { return o.Source == a.Source && o.Digest != digest }
+	if !slices.ContainsFunc(c.current.Task(task).Artifacts, differs) {
+		return
+	}
+	var names []string
+	for _, name := range root.ChangedSince(ctx, source, c.current.SubmittedAt) {
+		names = append(names, path.Join(a.Source, name))
+	}
+	if len(names) == 0 {
+		names = []string{a.Source}
+	}
+	s.LogStep(false, "changed: %s", brief.List(names, 3))
+}
+
+// Relocate replaces the positions in the generated task file, which the user has never seen, with the project's keys.
+func (c *composeInput) Relocate(message string) string {
+	// The parser's errors quote the line, indented.
+	position := regexp.MustCompile(regexp.QuoteMeta(c.project.MainFile) + `:(\d+)(?::\d+)?(: .*)(?:\n[ \t].*)*`)
+	return position.ReplaceAllStringFunc(message, func(found string) string {
+		m := position.FindStringSubmatch(found)
+		line, _ := strconv.Atoi(m[1])
+		return c.job.Origin(line) + m[2]
+	})
+}

@@ -1,0 +1,201 @@
+package submit
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"cube/api"
+	"cube/command/cli"
+	"cube/jobspec/convert"
+)
+
+// origin is where a project's files are. Compose names a project after its directory, so two projects can have one
+// name, and one project can have two. A job records its origin in api.Job.File.
+type origin struct {
+	dir        string // absolute
+	repository string // such as acme/shop; "" unless it is a clone
+	within     string // the way from the top of its Git repository
+}
+
+func originOf(ctx context.Context, s *cli.Session, dir string) origin {
+	o := origin{}
+	o.dir, _ = filepath.Abs(dir) // The directory has just been read.
+	within, err := runGit(ctx, s, dir, "rev-parse", "--show-prefix")
+	if err != nil {
+		return o
+	}
+	o.within = within
+	url, _ := runGit(ctx, s, dir, "config", "--get", "remote.origin.url")
+	// Drop the scheme, the credentials and the host, which differ between SSH and HTTPS.
+	if _, rest, isURL := strings.Cut(url, "://"); isURL {
+		_, url, _ = strings.Cut(rest, "/")
+	} else if _, rest, isSSH := strings.Cut(url, ":"); isSSH {
+		url = rest
+	}
+	o.repository = strings.TrimSuffix(strings.Trim(url, "/"), ".git")
+	return o
+}
+
+// name is the same in all clones of a repository, such as acme/shop/deploy. Otherwise, it is the full path: a name that
+// two directories had in common would let each prune the other's jobs.
+func (o origin) name() string {
+	if o.repository == "" {
+		return filepath.ToSlash(o.dir)
+	}
+	return path.Join(o.repository, o.within)
+}
+
+// top returns the top of the repository, or else the directory itself.
+func (o origin) top() string {
+	return filepath.Join(o.dir, strings.Repeat("../", strings.Count(o.within, "/")))
+}
+
+// locate returns where a name such as api.Job.File would be on this computer, or "" if it is in another repository.
+func (o origin) locate(name string) string {
+	if filepath.IsAbs(name) {
+		return name
+	}
+	if rest, ok := strings.CutPrefix(name+"/", o.repository+"/"); ok && o.repository != "" {
+		return filepath.Join(o.top(), rest)
+	}
+	return ""
+}
+
+// is reports whether a name stands for this origin. A clone of a local directory has its path without the first slash.
+func (o origin) is(name string) bool {
+	same := func(own string) bool { return strings.EqualFold(strings.Trim(own, "/"), strings.Trim(name, "/")) }
+	return same(o.name()) || same(filepath.ToSlash(o.dir)) ||
+		(filepath.IsAbs(name) && physicalPath(name) == physicalPath(o.dir))
+}
+
+// lacks reports whether the file with a name would be on this computer, but is not.
+func (o origin) lacks(name string) bool {
+	_, err := os.Stat(o.locate(name))
+	return o.locate(name) != "" && errors.Is(err, fs.ErrNotExist)
+}
+
+// made reports whether a job comes from here, or from nowhere that Cube knows.
+func (o origin) made(j *api.Job) bool { return j.File == "" || o.is(path.Dir(j.File)) }
+
+// checkOrigin refuses to take over the job of another directory, or the data that it has left. current may be nil.
+func (c *composeInput) checkOrigin(s *cli.Session, name string, current *api.Job, volumes []*api.VolumeView) error {
+	var from string
+	if current != nil && !c.origin.made(current) {
+		from = current.File
+	}
+	for _, v := range volumes {
+		for _, b := range v.Bindings {
+			if current == nil && b.Job == name && b.Use.File != "" && !c.origin.is(path.Dir(b.Use.File)) {
+				from = b.Use.File
+			}
+		}
+	}
+	consent := name + "/origin"
+	if from == "" || slices.Contains(s.Flags.Consent.Loss, consent) {
+		return nil
+	}
+	return api.Errorf(api.CodeDataLoss, "job %q and its data belong to the project in %s, but this is %s. To run both, set another name at the top of the Compose file. If it is the same project, add -accept-loss %s once", name, path.Dir(from), c.origin.name(), consent)
+}
+
+// checkRenamed refuses a new job that would start empty, although the project has data under its earlier name. The
+// servers notice that if the origin is the same. Only this computer knows that a directory is gone.
+func (c *composeInput) checkRenamed(s *cli.Session, name string, other *api.Job, volumes []*api.VolumeView) error {
+	project := convert.ProjectOf(other)
+	c.projects[other.Name] = project
+	if project == "" || c.origin.made(other) || !c.origin.lacks(other.File) || !c.job.SameServices(other) {
+		return nil
+	}
+	var left []string
+	for _, v := range volumes {
+		owned := v.Label.Owner == other.Name && v.Label.Slot == 0 && len(v.Bindings) > 0
+		if owned && !v.Empty && !s.Flags.Consent.CoversVolume(v.Name) {
+			left = append(left, v.Name)
+		}
+	}
+	if len(left) == 0 {
+		return nil
+	}
+	return api.Errorf(api.CodeDataLoss, "this project has run as job %q, so the new job %q would start without its data. To go on with that job, set 'name: %s' at the top of the Compose file. To start empty, add -accept-loss %s", other.Name, name, project, strings.Join(left, ","))
+}
+
+// Hint says how to keep the job of a project that the servers take for a renamed one.
+func (c *composeInput) Hint(s *cli.Session, err error) {
+	for _, l := range api.LossesOf(err) {
+		if l.Kind == api.LossRenamed && c.projects[l.Data.Job] != "" {
+			fmt.Fprintf(s.Stderr, "To go on with job %q instead, set 'name: %s' at the top of the Compose file\n",
+				l.Data.Job, cli.Printable(c.projects[l.Data.Job]))
+			return
+		}
+	}
+}
+
+// diskMount is a mount of a path that Compose would use in place.
+type diskMount struct {
+	source         string // as the job has it
+	copied, writes bool
+}
+
+func diskMounts(j *api.Job) (mounts []diskMount) {
+	for _, t := range j.Tasks {
+		for _, r := range t.Volumes {
+			if r.Seed != nil {
+				mounts = append(mounts, diskMount{r.Seed.Source, true, !r.Reads()})
+			}
+		}
+		for _, a := range t.Artifacts {
+			if a.IsLocal() && a.KeepsModes() {
+				mounts = append(mounts, diskMount{a.Source, true, false})
+			}
+		}
+		entries, _ := api.OptionStrings(t.Config["host_paths"])
+		for _, entry := range entries {
+			source, _, _ := strings.Cut(entry, ":")
+			same := func(p api.HostPath) bool { return p.Source == source }
+			written := slices.ContainsFunc(t.WrittenHostPaths(), same)
+			if source != "/" { // Only monitors mount that.
+				mounts = append(mounts, diskMount{source, false, written})
+			}
+		}
+	}
+	return mounts
+}
+
+// in returns the path, given the place of the project.
+func (m diskMount) in(dir string) string {
+	if m.copied {
+		return path.Join(dir, m.source)
+	}
+	return m.source
+}
+
+// checkSharedFiles refuses a mount whose files another project has too, if one of them writes and one has a copy.
+func (c *composeInput) checkSharedFiles(ctx context.Context, s *cli.Session, name string, added []diskMount,
+	other *api.Job) error {
+	consent := name + "/split"
+	if other.File == "" || slices.Contains(s.Flags.Consent.Loss, consent) {
+		return nil
+	}
+	for _, own := range added {
+		// The other job names its place by its repository if it has one, and that may be beside this one.
+		local := own.in(filepath.ToSlash(c.origin.dir))
+		names := []string{local, own.in(c.origin.name())}
+		if cli.IsDirectory(local) && !api.PathWithin(local, filepath.ToSlash(c.origin.top())) {
+			names = append(names, originOf(ctx, s, local).name())
+		}
+		for _, theirs := range diskMounts(other) {
+			at := theirs.in(path.Dir(other.File))
+			overlaps := func(p string) bool { return api.PathWithin(p, at) || api.PathWithin(at, p) }
+			if (own.copied || theirs.copied) && (own.writes || theirs.writes) && slices.ContainsFunc(names, overlaps) {
+				return api.Errorf(api.CodeDataLoss, "job %q also mounts %s, but a relative path is only a copy, so the projects would not see each other's changes. To share the files, write the absolute path in both. To keep them apart, add -accept-loss %s once", other.Name, own.source, consent)
+			}
+		}
+	}
+	return nil
+}

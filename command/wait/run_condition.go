@@ -1,0 +1,273 @@
+package wait
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"cube/api"
+	"cube/api/logmerge"
+	"cube/api/rest"
+	"cube/command/cli"
+	"cube/command/show"
+)
+
+// runCondition is met when the servers say that a job's version is ready.
+type runCondition struct {
+	name      string
+	hintName  string // see Meta.hintName
+	version   uint64
+	submitted uint64 // the Raft index of the change; 0 if unknown
+	unchanged bool   // the submission did not create a new version
+
+	dispatched  bool              // the job is a run that this command has launched
+	awaitsBatch bool              // a batch job must complete, and not only start
+	scale       *api.ScaleRequest // set if the goal is a number of instances, and not a version
+
+	status  *api.JobStatus
+	readErr error // permanent error from reading the job
+
+	completeAtFirst bool // the job was already complete when it was first read
+	wasHeld         bool // the job has waited for another task's release step
+	// earlierRestarts holds, by instance ID, the restarts from before this version's deployment.
+	earlierRestarts map[string]int
+	earlierRuns     map[string]uint32 // see runsBeforeSubmission
+}
+
+func newRunCondition(r api.RegisteredJob) *runCondition {
+	return &runCondition{name: r.Name, hintName: r.Name, version: r.Version}
+}
+
+func (c *runCondition) observe(status *api.JobStatus, err error) {
+	if err != nil {
+		if !api.IsTransient(err) {
+			c.readErr = err
+		}
+		return
+	}
+	if c.status == nil {
+		c.completeAtFirst = status.Summary.Status == api.JobComplete
+		c.earlierRestarts = restartsBeforeDeployment(status)
+		c.earlierRuns = c.runsBeforeSubmission(status)
+	}
+	c.status = status
+	c.wasHeld = c.wasHeld || len(status.Job.Holds) > 0
+}
+
+// restartsBeforeDeployment returns the restart counts of the instances that are older than the job's deployment.
+func restartsBeforeDeployment(status *api.JobStatus) map[string]int {
+	restarts := map[string]int{}
+	for _, a := range status.Allocations {
+		if d := status.Deployment; d != nil && a.CreateIndex < d.CreateIndex {
+			restarts[a.ID] = a.Restarts
+		}
+	}
+	return restarts
+}
+
+func (c *runCondition) check(now time.Time) outcome {
+	switch {
+	case c.readErr != nil:
+		return unmetOutcome(fmt.Sprintf("failed to read job %q", c.name), cli.Printable(c.readErr.Error()))
+	case c.status == nil || c.status.Job.Version < c.version: // A server may lag behind.
+		return outcome{}
+	}
+	r := &c.status.Readiness
+	task := c.scaledTask()
+	switch {
+	case task != nil:
+		return c.outcome(task.State, task.Summary)
+	case c.status.Job.Version > c.version:
+		return c.superseded()
+	case r.Needs == api.DeploymentPromote:
+		return metOutcome("%s. To update the rest, run 'cube deployment promote %s'", r.Summary, c.hintName)
+	case r.Needs == api.DeploymentResume:
+		return unmetOutcome(r.Summary, "To resume the deployment, run: cube deployment resume "+c.hintName)
+	case r.State == api.ReadinessReady:
+		return c.ready(now)
+	case r.Started && !c.awaitsBatch && !c.dispatched:
+		if c.status.Job.IsArray() {
+			return metOutcome("job %q version %d: %s", c.name, c.version, show.ArrayProgress(&c.status.Summary))
+		}
+		return metOutcome("job %q version %d: %d of %[3]d instances running or complete", c.name, c.version, r.Desired)
+	}
+	o := c.outcome(r.State, r.Summary)
+	// A dispatched job is better dispatched again, so that it gets its parent's corrections.
+	if c.status.Summary.Status == api.JobFailed && !c.dispatched {
+		o.reasons = append(o.reasons, RerunHint(c.hintName))
+	}
+	o.hasDeadline = c.outlastsTimeout()
+	return o
+}
+
+func (c *runCondition) outcome(state api.ReadinessState, summary string) outcome {
+	switch state {
+	case api.ReadinessReady:
+		return metOutcome("%s", cli.Printable(summary))
+	case api.ReadinessFailed:
+		o := unmetOutcome(cli.Printable(summary))
+		for _, reason := range c.status.Readiness.Reasons {
+			o.reasons = append(o.reasons, cli.Printable(reason))
+		}
+		return o
+	}
+	return outcome{}
+}
+
+// scaledTask returns the readiness of the task that the command has scaled, or nil if that of the job applies.
+func (c *runCondition) scaledTask() *api.TaskReadiness {
+	if c.scale == nil {
+		return nil
+	}
+	for _, t := range c.status.Readiness.Tasks {
+		if t.Task == cmp.Or(c.scale.Task, t.Task) && c.status.Job.Task(t.Task).Count == c.scale.Count {
+			return &t
+		}
+	}
+	return nil
+}
+
+func (c *runCondition) superseded() outcome {
+	why := rest.Superseded(c.status, c.version)
+	o := unmetOutcome(why.Summary)
+	for _, reason := range why.Reasons {
+		o.reasons = append(o.reasons, cli.Printable(reason))
+	}
+	return o
+}
+
+func (c *runCondition) ready(now time.Time) outcome {
+	summary := cli.Printable(c.status.Readiness.Summary)
+	switch {
+	case c.dispatched:
+		return metOutcome("job %q is complete", c.name)
+	case c.status.Job.Launches():
+		return metOutcome("%s. %s", summary, show.NextRun(c.status, c.hintName, now))
+	case c.unchanged && c.completeAtFirst:
+		return metOutcome("%s, so nothing was run. %s", summary, RerunHint(c.hintName))
+	}
+	return metOutcome("%s", summary)
+}
+
+// outlastsTimeout reports whether only an explicit -timeout ends the wait. A deployment and a release step have their
+// own deadlines, and a batch job takes as long as it takes.
+func (c *runCondition) outlastsTimeout() bool {
+	counts := &c.status.Summary.Counts
+	return c.deploying() || c.wasHeld || (c.status.Job.IsArray() && c.status.Summary.Status != api.JobPending) ||
+		(c.awaitsBatch && c.status.Job.Type.Completes() &&
+			counts.Pending+counts.Preparing+counts.Running+counts.Unknown > 0)
+}
+
+// current returns the readiness of the awaited version. It is empty if the job has another one.
+func (c *runCondition) current() api.Readiness {
+	if c.status == nil || c.status.Job.Version != c.version {
+		return api.Readiness{}
+	}
+	return c.status.Readiness
+}
+
+func (c *runCondition) deploying() bool {
+	return c.status.Job.Version == c.version && c.status.Deploying()
+}
+
+// RerunHint says how to run a finished batch job again.
+func RerunHint(hintName string) string { return "To run it again: cube task restart " + hintName }
+
+// abandoned returns the new instances that crashed and were later stopped when their deployment failed.
+func (c *runCondition) abandoned() []*api.Allocation {
+	return slices.DeleteFunc(api.OnePerSlot(c.status.Allocations, c.version), func(a *api.Allocation) bool {
+		return a.JobVersion != c.version || a.Desired != api.DesiredStop || a.Phase == api.PhaseFailed ||
+			a.Replaces == "" || a.Restarts == 0 || !logmerge.MayHaveLogs(a, a.Part)
+	})
+}
+
+func (c *runCondition) timedOut() outcome {
+	if c.status == nil {
+		return unmetOutcome(fmt.Sprintf("failed to read job %q", c.name))
+	}
+	r := &c.status.Readiness
+	if r.Retiring > 0 && r.Ready >= r.Desired {
+		return metOutcome("%s. Still stopping: %s", r.Summary, cli.CountOf(r.Retiring, "old instance"))
+	}
+	return c.outcome(api.ReadinessFailed, r.Summary)
+}
+
+// notPlaced is the phase of a slot without an instance.
+const notPlaced = "not placed"
+
+func (c *runCondition) lines() []instanceLine {
+	if c.status == nil || c.status.Job.Version != c.version {
+		return nil
+	}
+	var out []instanceLine
+	placed := map[string]bool{}
+	for _, a := range c.status.Instances() {
+		placed[a.Name] = true
+		line := c.line(a)
+		waits := a.JobVersion != c.version && a.Phase == api.PhaseRunning && a.Health == api.HealthHealthy
+		untouched := a.CreateIndex < c.submitted && (line.done || waits)
+		if !untouched || !c.status.Job.AutoVolumes { // A project has many services, and most runs change one.
+			out = append(out, line)
+		}
+	}
+	for _, a := range c.status.Surplus() {
+		out = append(out, instanceLine{name: a.Name, id: a.ID, node: a.NodeName, phase: "stopping"})
+	}
+	for _, task := range c.status.Job.Tasks {
+		if c.status.Job.Type.EveryNode() {
+			break // system jobs don't have a fixed instance count
+		}
+		phase := notPlaced
+		if task.Parallel > 0 || c.status.Job.Run.Queued {
+			phase = api.JobQueued
+		}
+		for n := range task.Count {
+			name := api.InstanceName(c.name, task.Name, uint32(n))
+			if !placed[name] {
+				out = append(out, instanceLine{name: name, phase: phase})
+			}
+		}
+	}
+	return out
+}
+
+func (c *runCondition) line(a *api.Allocation) instanceLine {
+	line := lineOf(a)
+	if a.JobVersion < c.version && a.Phase.Terminal() && c.status.Job.Task(a.Task).MayEnd() {
+		line.note = fmt.Sprintf("in version %d", a.JobVersion)
+		line.done = a.Phase == api.PhaseComplete
+		return line
+	}
+	if a.JobVersion < c.version {
+		line.note = fmt.Sprintf("still on version %d", a.JobVersion)
+		if a.Phase.Terminal() && c.status.Job.Type.Completes() {
+			line.note = fmt.Sprintf("in version %d", a.JobVersion)
+		}
+		if a.SlowStop {
+			line.note += ": " + a.Message
+		}
+		return line
+	}
+	if a.Phase == api.PhaseRunning && c.status.Job.MustComplete(c.status.Job.Task(a.Task)) {
+		line.note = cmp.Or(line.note, "other tasks wait for it to complete")
+	}
+	line.note = cmp.Or(line.note, show.HealthNote(c.status.Job.Task(a.Task), a))
+	if retry := c.status.Retry(a.Task); retry != nil && a.Phase == api.PhaseFailed && retry.Instance == a.Name {
+		line.note += "; rescheduling at " + retry.At.Format(time.TimeOnly+" MST")
+		if retry.Attempts > 0 {
+			line.note += fmt.Sprintf(" (attempt %d of %d)", retry.Attempt, retry.Attempts)
+		}
+	}
+	line.done = (line.phase == "running" && line.note == "") || line.phase == "complete"
+	return line
+}
+
+func lineOf(a *api.Allocation) instanceLine {
+	line := instanceLine{name: a.Name, id: a.ID, node: a.NodeName, phase: show.StatusOf(a), restarts: a.Restarts,
+		failedStart: a.Restarts > 0 && a.StartedAt.IsZero()}
+	if a.Phase != api.PhaseRunning || a.SlowStop {
+		line.note = a.Message
+	}
+	return line
+}

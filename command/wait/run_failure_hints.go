@@ -1,0 +1,194 @@
+package wait
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"cube/api"
+	"cube/api/wording"
+	"cube/command/cli"
+	"cube/command/show"
+)
+
+// troubleshoot prints hints after a failed run: how to add a client, any driver problems, how to revert, and the last
+// output of failing instances.
+func (m *runMonitor) troubleshoot(ctx context.Context) {
+	var failing []*api.Allocation
+	noNodes, retrying := false, false
+	for _, job := range cli.SortedKeys(m.jobs) {
+		c := m.jobs[job]
+		noNodes = noNodes || c.current().NoNodes
+		retrying = retrying || c.current().Retrying
+		if c.status != nil {
+			failing = append(failing,
+				show.FailingInstances(api.OnePerSlot(c.status.Allocations, c.version), m.Now())...)
+			failing = append(failing, c.abandoned()...)
+			failing = append(failing, show.FailedReleases(c.status, c.version)...)
+			m.Print(indented(m.refusalLines(ctx, job)))
+		}
+	}
+	if noNodes {
+		m.explainNoNodes(ctx)
+	} else {
+		m.Print(indented(m.driverProblems(ctx)))
+	}
+	if retrying {
+		m.Print("    Cube will keep trying to start the missing instances\n")
+	}
+	for _, job := range cli.SortedKeys(m.jobs) {
+		if c := m.jobs[job]; c.status != nil && len(c.status.Job.Unreleased) > 0 && !c.deploying() {
+			m.Print("    The release step is still to be done. Once the cause is fixed, run the task file again\n")
+		}
+	}
+	m.suggestRevert(ctx)
+	shown := show.Tails(ctx, m.Session, m.cluster, failing)
+	m.printCrashes(ctx, shown)
+}
+
+// adviseOnSecret prints advice as soon as an instance fails with a new secret value. It tells the user when the
+// deployment will time out and how to revert the secret.
+func (m *runMonitor) adviseOnSecret(c *runCondition) {
+	if m.secret == "" || m.advised || c.status == nil || !c.deploying() {
+		return
+	}
+	var state string
+	for _, a := range c.status.Allocations {
+		switch {
+		case a.JobVersion != c.version || !usesSecret(c.status.Job, a.Task, m.secret):
+		case a.Phase == api.PhaseFailed || a.Restarts > c.earlierRestarts[a.ID]:
+			state = "is failing"
+		case a.Health == api.HealthUnhealthy && a.Desired == api.DesiredRun: // It may only be slow to start.
+			state = cmp.Or(state, "is not healthy yet")
+		}
+	}
+	if state == "" {
+		return
+	}
+	m.advised = true
+	text := fmt.Sprintf("Job %q %s with the new value", c.name, state)
+	if left := c.status.Deployment.Deadline.Sub(m.Now()); left > 0 {
+		text += ". Unless the job recovers, the deployment will fail within " + cli.Duration(left)
+	}
+	m.screen.log(false, text)
+	m.screen.log(false, "To undo the change now, press Ctrl-C and run: cube secret revert "+m.HintName(m.secret))
+}
+
+// usesSecret reports whether any container of the task uses the secret with the given full name.
+func usesSecret(job *api.Job, task, secret string) bool {
+	t := job.Task(task)
+	if t == nil {
+		return false
+	}
+	for _, in := range t.AllInputs() {
+		for name := range in.AllSecrets() {
+			if job.SecretName(name) == secret {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// noteSlowStart says once why the command keeps waiting for an instance that fails its checks.
+func (m *runMonitor) noteSlowStart(c *runCondition) {
+	if r := c.current(); r.SlowInstance != "" && !m.notedSlowStart && !m.advised {
+		m.notedSlowStart = true
+		m.screen.log(false, fmt.Sprintf("%s may still be starting: it has %s left to become healthy (healthy_deadline). Press Ctrl-C to detach", cli.Printable(r.SlowInstance), cli.Duration(r.SlowTimeLeft)))
+	}
+}
+
+// explainNoNodes prints how to add nodes to an empty cluster.
+func (m *runMonitor) explainNoNodes(ctx context.Context) {
+	if refused := show.ReadRefusedClients(ctx, m.Session, m.cluster, api.Query{}); len(refused) > 0 {
+		m.Print(show.RefusedText(cli.Format{}, refused) + "\n")
+		return
+	}
+	waiting := slices.DeleteFunc(show.ReadWaitingMachines(ctx, m.Session, m.cluster, api.Query{}),
+		func(w api.WaitingMachine) bool { return w.Role != api.RoleClient })
+	if len(waiting) > 0 {
+		m.Print(show.WaitingText(waiting) + "\n")
+		return
+	}
+	m.Print("    Start a client on each machine that should run tasks:\n\n")
+	m.Print("        cube agent -client -join " + m.joinAddress(ctx) + "\n\n")
+}
+
+// suggestRevert names one job of each namespace, because the others go back with it, and a second revert would undo the
+// first. A new secret is no run, so its jobs go back one by one.
+func (m *runMonitor) suggestRevert(ctx context.Context) {
+	suggested := map[string]bool{}
+	for _, job := range cli.SortedKeys(m.jobs) {
+		if suggested[api.NamespaceOf(job)] || !m.canRevert(ctx, m.jobs[job]) {
+			continue
+		}
+		m.Print("    To roll back: cube task revert " + m.HintName(job) + "\n")
+		suggested[api.NamespaceOf(job)] = m.secret == ""
+	}
+}
+
+// canRevert reports whether an update failed and there is a stable version for 'cube task revert' to restore.
+func (m *runMonitor) canRevert(ctx context.Context, c *runCondition) bool {
+	if c.status == nil || c.status.Job.Version != c.version || c.status.Job.Stopped || c.check(m.Now()).state == met {
+		return false
+	}
+	history, _, err := m.cluster.JobHistory(ctx, c.name, api.Query{})
+	return err == nil && slices.ContainsFunc(history, func(r *api.Revision) bool {
+		return history[0].Job.Version <= c.version && r.Job.Stable && history[0].Job.CanRevertTo(r.Job)
+	})
+}
+
+// joinAddress returns the -join address that a new client should use. This is the leader's gossip address, with the
+// port omitted if it is the default.
+func (m *runMonitor) joinAddress(ctx context.Context) string {
+	const defaultPort = "5557"
+	members, err := m.cluster.Members(ctx)
+	if err != nil {
+		return "<this server's address>"
+	}
+	best := ""
+	for _, member := range members {
+		if member.Role == api.RoleServer && member.Status == api.MemberAlive && (best == "" || member.Leader) {
+			best = member.GossipAddr
+		}
+	}
+	if best == "" {
+		return "<this server's address>"
+	}
+	if host, port, err := net.SplitHostPort(best); err == nil && port == defaultPort && !strings.Contains(host, ":") {
+		return host
+	}
+	return best
+}
+
+// driverProblems returns the problems reported by nodes, but only if a driver is preventing placement.
+func (m *runMonitor) driverProblems(ctx context.Context) []string {
+	missing := false
+	for _, c := range m.jobs {
+		if c.status == nil || c.status.Evaluation == nil {
+			continue
+		}
+		for _, e := range c.status.Evaluation.Explanations {
+			for _, f := range e.Filters {
+				missing = missing || f.Kind == api.FilterDriver
+			}
+		}
+	}
+	if !missing {
+		return nil
+	}
+	nodes, _, err := m.cluster.ListNodes(ctx, api.Query{})
+	if err != nil {
+		return nil // These details are optional, and the placement failure has already been printed.
+	}
+	var out []string
+	for _, n := range nodes {
+		for _, problem := range wording.NodeProblems(&n.Node, !n.Connected) {
+			out = append(out, cli.Printable(n.Name+": "+problem))
+		}
+	}
+	return out
+}

@@ -1,0 +1,40 @@
+package wait
+
+import (
+	"fmt"
+	"time"
+
+	"cube/command/cli"
+)
+
+// screen renders a monitor's progress output. It is not safe for concurrent use.
+type screen interface {
+	// log prints a line that stays on the screen. If heading is true, the line starts a new section.
+	log(heading bool, text string)
+	// show updates the displayed instance states.
+	show(lines []instanceLine)
+	// finish stops updating the instance list. Further output is printed below it.
+	finish()
+	// refreshEvery returns the redraw interval, or 0 if the screen doesn't need periodic redraws.
+	refreshEvery() time.Duration
+}
+
+// instanceLine holds the display state for a single instance.
+type instanceLine struct {
+	name, id, node string
+	phase          string
+	note           string // status detail, such as an error message
+	restarts       int
+	failedStart    bool // the instance has tried to start, but has never run
+	done           bool // true once the instance has reached its target state
+}
+
+func (l *instanceLine) shortID(verbose bool) string { return cli.Format{Verbose: verbose}.ID(l.id) }
+
+// status formats the phase and restart count.
+func (l *instanceLine) status() string {
+	if l.restarts > 0 {
+		return fmt.Sprintf("%s (restart %d)", l.phase, l.restarts)
+	}
+	return l.phase
+}
