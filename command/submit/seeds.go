@@ -22,8 +22,8 @@ import (
 
 // packSeeds turns the seeds that have changed into images, and records all seeds in the submission. copies is false for
 // a dry run. The caller must close the result, even if there is an error.
-func (pr *Project) packSeeds(ctx context.Context, jobs []*api.Job, copies bool) (images builtImages, err error) {
-	s, sub, files := pr.s, &pr.Submission, &pr.inputs.Files
+func (p *Project) packSeeds(ctx context.Context, jobs []*api.Job, copies bool) (images builtImages, err error) {
+	s, sub, files := p.s, &p.Submission, &p.inputs.Files
 	if !slices.ContainsFunc(jobs, func(j *api.Job) bool { return len(j.SeededVolumes()) > 0 }) {
 		return nil, nil
 	}
@@ -41,23 +41,24 @@ func (pr *Project) packSeeds(ctx context.Context, jobs []*api.Job, copies bool) 
 			if source := path.Clean(r.Seed.Source); filepath.IsLocal(source) && source != "." {
 				r.Seed = &api.Seed{Source: "./" + source} // In advice, a bare name would mean a Docker volume.
 			}
-			p := seedPacker{s: s, project: pr, job: j, request: r, root: files.repository(j.Source.FileName),
+			packer := seedPacker{s: s, project: p, job: j, request: r, root: files.repository(j.Source.FileName),
 				copies: copies, built: api.BuiltImage{Job: j.Name, Seed: r.AsDeclared()}}
 			for _, status := range statuses {
-				if status.Job == j.Name && status.Source == p.built.Seed {
-					p.status = status
-					p.built.Base = status.Current.Digest
+				if status.Job == j.Name && status.Source == packer.built.Seed {
+					packer.status = status
+					packer.built.Base = status.Current.Digest
 				}
 			}
-			archive, err := p.pack(ctx)
+			archive, err := packer.pack(ctx)
 			if err != nil {
-				return images, fmt.Errorf("cannot copy %s to volume %s: %w", r.Seed.Source, p.built.Seed, err)
+				return images, fmt.Errorf("cannot copy %s to volume %s: %w", r.Seed.Source, packer.built.Seed, err)
 			}
 			if archive != nil {
-				p.built.Digest = archive.Digest()
-				images = append(images, builtImage{namespace: j.RootNamespace(), seed: p.built.Seed, archive: archive})
+				packer.built.Digest = archive.Digest()
+				images = append(images,
+					builtImage{namespace: j.RootNamespace(), seed: packer.built.Seed, archive: archive})
 			}
-			sub.Built = append(sub.Built, p.built)
+			sub.Built = append(sub.Built, packer.built)
 			sources = append(sources, r.Seed.Source)
 		}
 	}
@@ -83,8 +84,10 @@ func (p *Project) CheckSeedsArrived(ctx context.Context, cluster api.Cluster) er
 	}
 	statuses, err := askAboutSeeds(ctx, cluster, p.Submission)
 	for _, status := range statuses {
+		if !slices.Contains(p.reseeded, status.Volume) {
+			continue
+		}
 		switch {
-		case !slices.Contains(p.reseeded, status.Volume):
 		case status.Error != "":
 			return errors.New(status.Error)
 		case status.Missed, status.Unseeded && status.Changed:
@@ -94,7 +97,7 @@ func (p *Project) CheckSeedsArrived(ctx context.Context, cluster api.Cluster) er
 	return err
 }
 
-// seedPacker decides what one volume gets from this computer.
+// seedPacker packs what one volume gets from this computer. seed_outcome.go has the rules that it follows.
 type seedPacker struct {
 	s       *cli.Session
 	project *Project
@@ -126,7 +129,7 @@ func (p *seedPacker) pack(ctx context.Context) (*ociarchive.Archive, error) {
 	if err != nil {
 		return nil, cmp.Or(ctx.Err(), p.unreadable(source, err))
 	}
-	if cleaned := !local.HasFiles() && base.HasFiles(); cleaned {
+	if !local.HasFiles() && base.HasFiles() {
 		p.s.LogStep(false, "%s is missing or empty, so volume %s keeps its files", p.request.Seed.Source, p.built.Seed)
 		return nil, nil
 	}
@@ -150,27 +153,31 @@ func (p *seedPacker) replace(ctx context.Context, source string, local *project.
 	if !slices.ContainsFunc(edits, p.matters) && p.built.Digest != "" {
 		edits = nil
 	}
-	accepted := p.s.Flags.Consent.CoversVolume(p.status.Volume)
-	switch {
-	case len(edits) == 0 && len(missing) == 0 && p.built.Digest != "":
+	tooLarge := local.CheckSize()
+	outcome := decideReplace(seedFacts{status: p.status, edited: len(edits) > 0, missing: len(missing) > 0,
+		accepted: p.s.Flags.Consent.CoversVolume(p.status.Volume), hasSeed: p.built.Digest != "",
+		hasListing: base.Entries != nil, hasFiles: local.HasFiles(), tooLarge: tooLarge != nil})
+
+	switch outcome {
+	case seedUnchanged:
 		return nil, nil
-	case len(edits) == 0 && len(missing) > 0 && !accepted:
+	case seedKeepsMissing:
 		p.s.LogStep(false, "volume %s keeps files that are neither in %s nor in Git: %s. To drop them, add -accept-loss %s",
 			p.built.Seed, p.request.Seed.Source, brief.List(missing, 3), p.status.Volume)
 		return nil, nil
-	case p.status.Error != "":
+	case seedNodeSilent:
 		return nil, errors.New(p.status.Error)
-	case len(missing) > 0 && !accepted:
+	case seedWouldDropFiles:
 		return nil, fmt.Errorf("that would drop files that are neither here nor in Git: %s.\nNothing was changed. Run it on the computer that has them, or add -accept-loss %s", brief.List(missing, 5), p.status.Volume)
-	case local.CheckSize() != nil:
-		return nil, p.unreadable(source, local.CheckSize())
-	case !local.HasFiles():
+	case seedTooLarge:
+		return nil, p.unreadable(source, tooLarge)
+	case seedStartsEmpty:
 		p.s.LogStep(false, "%s is missing or empty, so volume %s starts empty", p.request.Seed.Source, p.built.Seed)
-	case base.Entries != nil && len(edits)+len(missing) > 0:
-		p.project.reseeded = append(p.project.reseeded, p.status.Volume)
+	case seedReplacesFiles:
 		p.s.LogStep(false, "%s replaces the files of volume %s, with edits to %s", p.request.Seed.Source, p.built.Seed,
 			brief.List(append(edits, missing...), 5))
-	case p.status.Unseeded:
+	}
+	if outcome.reseeds() {
 		p.project.reseeded = append(p.project.reseeded, p.status.Volume)
 	}
 	p.built.File = local.File
@@ -185,17 +192,21 @@ func (p *seedPacker) skipEdits(ctx context.Context, local *project.Seed,
 		return local.Entries[name].Kind == seed.Dir || !p.matters(name)
 	})
 	consent := api.EditConsent(p.status.Volume)
-	switch {
-	case base.Entries == nil && !p.status.Missed:
-		p.s.LogStep(false, "volume %s has data of its own, so %s is not copied to it", p.built.Seed,
-			p.request.Seed.Source)
-	case len(edits) > 0 && !p.s.Flags.Consent.CoversVolume(consent):
+	facts := seedFacts{status: p.status, edited: len(edits) > 0, missing: len(missing) > 0,
+		accepted: p.s.Flags.Consent.CoversVolume(consent), hasSeed: p.built.Digest != "",
+		hasListing: base.Entries != nil, hasFiles: local.HasFiles(), tooLarge: local.CheckSize() != nil}
+
+	switch decideSkip(facts) {
+	case skipUnchanged:
+		return nil, nil
+	case skipRefusesEdits:
 		return nil, fmt.Errorf("the volume has data of its own, so it can't take your edits to %s.\nNothing was changed. Choose one for each file, here for %s:\n%s  Go on without the edits: add -accept-loss %s",
 			brief.List(edits, 5), edits[0], p.waysToEdit(local, base, edits[0]), consent)
-	case len(edits) == 0 && p.built.Digest != "" && !p.status.Missed:
-		return nil, nil
+	case skipFirstTime:
+		p.s.LogStep(false, "volume %s has data of its own, so %s is not copied to it", p.built.Seed,
+			p.request.Seed.Source)
 	}
-	if p.status.Current.HasContent() && local.CheckSize() == nil && len(missing) == 0 {
+	if keepsSpareCopy(facts) {
 		return p.packAs(ctx, local, api.SeedSkipped)
 	}
 	if p.status.Current.HasContent() {
@@ -253,43 +264,6 @@ func (p *seedPacker) matters(name string) bool {
 	file := physicalPath(resolvePath(filepath.Dir(p.job.Source.FileName), path.Join(p.request.Seed.Source, name)))
 	task, _ := p.seenBy(name)
 	return task != nil && !slices.ContainsFunc(definition, func(f string) bool { return physicalPath(f) == file })
-}
-
-// waysToEdit returns a line for each way to get an edit to the program.
-func (p *seedPacker) waysToEdit(local *project.Seed, base seed.Listing, name string) string {
-	task, at := p.seenBy(name)
-	target := p.s.HintName(p.job.Name) + "/" + task.Name
-	if local.Entries[name].Kind == "" {
-		return fmt.Sprintf("  Unless the program writes it, delete it there too, and then go on as below: cube exec %s -- rm %s\n", target, cli.ShellQuote(at))
-	}
-	file := p.request.Seed.Source
-	if local.File == "" {
-		file = strings.TrimSuffix(file, "/") + "/" + name
-	}
-	mount := fmt.Sprintf("an artifact with source = %q and destination = %q", file, at)
-	if p.project.compose != nil {
-		mount = file + ":" + at + ":ro"
-	}
-	return fmt.Sprintf("  If only you write the file, mount it on its own wherever it is used. For %s, that is %s\n  Unless it is a database, copy it, and then go on as below: %s\n",
-		task.Name, mount, p.copyCommand(task, base, name, resolvePath(filepath.Dir(p.job.Source.FileName), file), at))
-}
-
-// copyCommand returns the command that copies a local file to where a task sees it. name is its path in the volume.
-func (p *seedPacker) copyCommand(task *api.Task, base seed.Listing, name, file, at string) string {
-	target := p.s.HintName(p.job.Name) + "/" + task.Name
-	script := fmt.Sprintf(`-c 'mkdir -p "${0%%/*}/"; cat >"$0"' %s <%s`, cli.ShellQuote(at), cli.ShellQuote(file))
-	switch {
-	case !p.keepsRunning(task):
-		return "cube exec -fresh -write -entrypoint sh " + target + " -- " + script
-	case slices.Contains(task.MountPoints(), at): // 'cube cp' replaces files, and a mount can't be replaced.
-		return "cube exec -i " + target + " -- sh " + script
-	}
-	suffix := ""
-	for path.Dir(name) != "." && base.Entries[path.Dir(name)].Kind == "" { // The file's directory is new.
-		name, file, at = path.Dir(name), filepath.Dir(file), path.Dir(at)
-		suffix = "/."
-	}
-	return "cube cp " + cli.ShellQuote(file+suffix) + " " + cli.ShellQuote(target+":"+at)
 }
 
 // unreadable returns nil if the job can run without the source. A volume must never start without its data.
