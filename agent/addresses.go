@@ -126,7 +126,7 @@ func (a *Agent) learnAsServer(ctx context.Context) {
 		if led {
 			lastLed = time.Now()
 		} else if time.Since(lastLed) > sourceInterval {
-			a.addresses.Doubt()
+			a.addresses.AnnounceSource()
 		}
 		settled := led && slices.Equal(servers, asked)
 		if settled && time.Now().Before(due) {

@@ -103,7 +103,7 @@ func (t *Task) validateArtifacts() error {
 			err = errorAt("", "the task has two artifacts with this name")
 		}
 		if err != nil {
-			return in(fmt.Sprintf("artifact %.80q", a.Name), err)
+			return inBlock(fmt.Sprintf("artifact %.80q", a.Name), err)
 		}
 	}
 	return nil

@@ -145,14 +145,14 @@ func (t *Task) validateChecks() error {
 		}
 		if c.Type == CheckImage {
 			if err := t.validateImageCheck(c); err != nil {
-				return in(block, err)
+				return inBlock(block, err)
 			}
 			c = new(c.WithImage(Check{})) // Only the keys that are set can be wrong.
 		}
 		for _, check := range []func() error{c.validateType, func() error { return c.validatePort(t) },
 			c.validateRequest, c.validateTimes} {
 			if err := check(); err != nil {
-				return in(block, err)
+				return inBlock(block, err)
 			}
 		}
 	}
@@ -243,7 +243,7 @@ func (c *Check) validateRequest() error {
 		case !isHTTPToken(name):
 			return errorAt("headers", "headers: invalid header name %.80q", name)
 		case !printableUpTo(value, maxText):
-			return in("headers", errorAt(name, "%s must be at most %d bytes of printable text", name, maxText))
+			return inBlock("headers", errorAt(name, "%s must be at most %d bytes of printable text", name, maxText))
 		}
 	}
 	return nil

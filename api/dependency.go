@@ -52,12 +52,12 @@ func (j *Job) validateDependencies() error {
 				err = errorAt("", "depends_on %q is defined twice", d.Task)
 			}
 			if err != nil {
-				return in(fmt.Sprintf("task %q", t.Name), in(block, err))
+				return inBlock(fmt.Sprintf("task %q", t.Name), inBlock(block, err))
 			}
 		}
 	}
 	if cycle := j.findCycle(); cycle != nil {
-		return in(fmt.Sprintf("task %q", cycle[0]), in(fmt.Sprintf("depends_on %q", cycle[1]),
+		return inBlock(fmt.Sprintf("task %q", cycle[0]), inBlock(fmt.Sprintf("depends_on %q", cycle[1]),
 			errorAt("", "circular dependency: %s", strings.Join(cycle, " -> "))))
 	}
 	return nil

@@ -36,7 +36,7 @@ func (t *Task) validateEphemeralDisks() error {
 			err = errorAt("", "another ephemeral_disk has the same destination: remove one")
 		}
 		if err != nil {
-			return in(block, err)
+			return inBlock(block, err)
 		}
 	}
 	return nil

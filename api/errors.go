@@ -165,8 +165,8 @@ func errorAt(key, format string, args ...any) error {
 	return &FieldError{[]string{key}, fmt.Errorf(format, args...)}
 }
 
-// in prepends an enclosing block to err's path. It returns nil if err is nil.
-func in(block string, err error) error {
+// inBlock prepends an enclosing block to err's path. It returns nil if err is nil.
+func inBlock(block string, err error) error {
 	var f *FieldError
 	switch {
 	case err == nil:

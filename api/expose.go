@@ -58,7 +58,7 @@ func canonicalNetworks(from []string) []string {
 func (t *Task) validateExposes() error {
 	for _, e := range t.Exposes {
 		if err := e.validate(t); err != nil {
-			return in(e.Block(), err)
+			return inBlock(e.Block(), err)
 		}
 	}
 	return nil

@@ -8,13 +8,13 @@ import "slices"
 // ReachesHost reports whether this version gives its namespace host access; see Task.ReachesHost.
 func (j *Job) ReachesHost() bool { return slices.ContainsFunc(j.Tasks, (*Task).ReachesHost) }
 
-// OnlyLooks reports whether c neither changes nor enters anything. CapSecretUse needs CapRun to do more than list.
-func (c Capability) OnlyLooks() bool { return c == CapRead || c == CapLogs || c == CapSecretUse }
+// IsReadOnly reports whether c neither changes nor enters anything. CapSecretUse needs CapRun to do more than list.
+func (c Capability) IsReadOnly() bool { return c == CapRead || c == CapLogs || c == CapSecretUse }
 
 // LosesToHostAccess reports whether host access in the namespace takes a capability from the caller.
 func (p *Permissions) LosesToHostAccess(namespace string) bool {
 	return !p.granted(CapHost, namespace) && slices.ContainsFunc(Capabilities(), func(c Capability) bool {
-		return !c.OnlyLooks() && p.granted(c, namespace)
+		return !c.IsReadOnly() && p.granted(c, namespace)
 	})
 }
 
@@ -26,7 +26,7 @@ func (p *Permissions) LockedOutOf() []string {
 // blockedBy returns the namespace whose host access keeps the caller from using c in the given one, or "". To use c
 // in AllNamespaces, the caller must not be locked out of any.
 func (p *Permissions) blockedBy(c Capability, namespace string) string {
-	if c.OnlyLooks() {
+	if c.IsReadOnly() {
 		return ""
 	}
 	for _, marked := range p.HostNamespaces {

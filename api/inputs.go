@@ -119,12 +119,12 @@ func (j *Job) editInputs(edit func(task, part string, in Inputs)) *Job {
 func (t *Task) checkInputs(check func(key, text string, sensitive bool) error) error {
 	for _, key := range sortedKeys(t.Env) {
 		if err := check(key, t.Env[key], slices.Contains(t.Sensitive, key)); err != nil {
-			return in("env", err)
+			return inBlock("env", err)
 		}
 	}
 	for _, f := range t.Templates {
 		if err := check("data", f.Data, f.Sensitive); err != nil {
-			return in(fmt.Sprintf("template %.80q", f.Destination), err)
+			return inBlock(fmt.Sprintf("template %.80q", f.Destination), err)
 		}
 	}
 	return nil

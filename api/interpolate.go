@@ -129,11 +129,11 @@ func (j *Job) validateVariables(t *Task) error {
 	for i := range t.Parts {
 		p := &t.Parts[i]
 		if err := j.checkVariables(p.AsTask(t)); err != nil {
-			return in(fmt.Sprintf("%s %q", p.Kind, p.Name), err)
+			return inBlock(fmt.Sprintf("%s %q", p.Kind, p.Name), err)
 		}
 	}
 	if t.Release != nil {
-		return in("release", j.checkVariables(t.releaseTask()))
+		return inBlock("release", j.checkVariables(t.releaseTask()))
 	}
 	return nil
 }
@@ -175,7 +175,7 @@ func (j *Job) checkVariables(t *Task) error {
 	if err := t.checkInputs(checkInput); err != nil {
 		return err
 	}
-	return in("config", checkStrings("config", t.Config, check))
+	return inBlock("config", checkStrings("config", t.Config, check))
 }
 
 // checkStrings applies the given check function to each string in the driver options.

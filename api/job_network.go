@@ -52,7 +52,9 @@ func (t *Task) NetworkOwner() string {
 }
 
 func (j *Job) validateNetworkOwner(t *Task) error {
-	refuse := func(format string, args ...any) error { return in("config", errorAt("network_mode", format, args...)) }
+	refuse := func(format string, args ...any) error {
+		return inBlock("config", errorAt("network_mode", format, args...))
+	}
 	inPart := func(p TaskPart) bool { return strings.HasPrefix(NetworkModeOf(p.Config), modeTask) }
 	name := t.NetworkOwner()
 	owner := j.Task(name)
@@ -168,10 +170,10 @@ func (j *Job) validateTogether() error {
 			if err == nil {
 				err = seen.add(t, t.Networks[i])
 			}
-			err = in(fmt.Sprintf("network %.80q", t.Networks[i].Name), err)
+			err = inBlock(fmt.Sprintf("network %.80q", t.Networks[i].Name), err)
 		}
 		if err != nil {
-			return in(fmt.Sprintf("task %q", t.Name), err)
+			return inBlock(fmt.Sprintf("task %q", t.Name), err)
 		}
 	}
 	return j.validatePortsOnOneNode()

@@ -121,7 +121,7 @@ func (n *Node) LacksVolume(j *Job, r *VolumeRequest) Reason {
 		return reason.VolumeMoving.New(r.Source)
 	case slices.Contains(n.SpareCopies, r.Source):
 		return reason.VolumeReplaced.New(r.Source)
-	case v == nil && r.Creates():
+	case v == nil && r.CreatesIfMissing():
 		if len(n.Volumes) >= MaxNodeVolumes {
 			return reason.VolumeLimit.New(MaxNodeVolumes)
 		}
@@ -202,7 +202,7 @@ func (a *NodeAccess) registryOf(image string) (best RegistryAccess) {
 func (j *Job) CheckNodeAccess(nodes iter.Seq2[*Node, Resources]) error {
 	for _, t := range j.Tasks {
 		if err := t.checkNodeAccess(j, nodes); err != nil {
-			return in(fmt.Sprintf("task %q", t.Name), err)
+			return inBlock(fmt.Sprintf("task %q", t.Name), err)
 		}
 	}
 	return nil
@@ -230,7 +230,7 @@ func (t *Task) checkNodeAccess(j *Job, nodes iter.Seq2[*Node, Resources]) error 
 	}
 	for _, v := range t.Volumes {
 		// Any node can create the job's own volume, whatever another node has under that name.
-		if !v.Creates() && denied(func(n *Node) bool { return n.Volume(v.Source) != nil },
+		if !v.CreatesIfMissing() && denied(func(n *Node) bool { return n.Volume(v.Source) != nil },
 			func(n *Node) bool { return n.Volume(v.Source).Namespaces.Allows(namespace) }) {
 			return errorAt(fmt.Sprintf("volume %q", v.Name), "namespace %s may not use volume %q: allow it in the node's configuration, or run 'cube volume create -namespace %[1]s <name>'", namespace, v.Source)
 		}
@@ -253,7 +253,7 @@ func (t *Task) checkNodeAccess(j *Job, nodes iter.Seq2[*Node, Resources]) error 
 	for i := range t.Parts {
 		p := &t.Parts[i]
 		if err := checkImage(p.ImageIn(t)); err != nil {
-			return in(fmt.Sprintf("%s %q", p.Kind, p.Name), err)
+			return inBlock(fmt.Sprintf("%s %q", p.Kind, p.Name), err)
 		}
 	}
 	return nil

@@ -83,8 +83,8 @@ type RunSize struct {
 	Memory int64 `json:",omitempty"` // MiB; both the reservation and the limit
 }
 
-// Of returns a copy of t with this size.
-func (s RunSize) Of(t *Task) *Task {
+// ApplyTo returns a copy of t with this size.
+func (s RunSize) ApplyTo(t *Task) *Task {
 	sized := *t
 	r := &sized.Resources
 	r.CPU = cmp.Or(s.CPU, r.CPU)
@@ -163,7 +163,7 @@ func (p *Parameterized) canonicalize() {
 func (j *Job) validateParameterized() error {
 	if j.Parameterized != nil {
 		if err := j.Parameterized.validate(j); err != nil {
-			return in("parameterized", err)
+			return inBlock("parameterized", err)
 		}
 	}
 	return j.validatePayloadFiles()
@@ -232,7 +232,7 @@ func (j *Job) validatePayloadFiles() error {
 			continue
 		}
 		if err := t.validatePayloadFile(j.Parameterized); err != nil {
-			return in(fmt.Sprintf("task %q", t.Name), in("dispatch_payload", err))
+			return inBlock(fmt.Sprintf("task %q", t.Name), inBlock("dispatch_payload", err))
 		}
 	}
 	return nil
@@ -338,7 +338,7 @@ func (j *Job) checkRunSize(size RunSize) error {
 	if len(j.Tasks) > 1 {
 		return Errorf(CodeInvalid, "job %.80q has %d tasks, so a dispatch cannot choose its size: set the sizes in the task file", j.Name, len(j.Tasks))
 	}
-	t := size.Of(j.Tasks[0])
+	t := size.ApplyTo(j.Tasks[0])
 	if err := t.Resources.validate(t.Driver); err != nil {
 		return Errorf(CodeInvalid, "%w", err)
 	}

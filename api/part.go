@@ -154,21 +154,21 @@ func (t *Task) validateParts() error {
 		p := &t.Parts[i]
 		block := fmt.Sprintf("%s %q", p.Kind, p.Name)
 		if !slices.Contains(PartKinds(), p.Kind) {
-			return in(fmt.Sprintf("part %q", p.Name),
+			return inBlock(fmt.Sprintf("part %q", p.Name),
 				notOneOf("kind", string(p.Kind), string(KindPrestart), string(KindSidecar), string(KindPoststop)))
 		}
 		if err := CheckName(p.Name); err != nil {
-			return in(block, errorAt("", "the name %w", err))
+			return inBlock(block, errorAt("", "the name %w", err))
 		}
 		if slices.ContainsFunc(t.Parts[:i], func(o TaskPart) bool { return o.Name == p.Name }) {
-			return in(block, errorAt("", "the task already has a sidecar or hook named %q", p.Name))
+			return inBlock(block, errorAt("", "the task already has a sidecar or hook named %q", p.Name))
 		}
 		if TraitsOf(t.Driver).Program {
-			return in(block, errorAt("", "%s is not supported by the %s driver, which does not run containers", p.Kind,
+			return inBlock(block, errorAt("", "%s is not supported by the %s driver, which does not run containers", p.Kind,
 				t.Driver))
 		}
 		if err := p.validate(t); err != nil {
-			return in(block, err)
+			return inBlock(block, err)
 		}
 	}
 	if held := t.Reserved(); len(t.Parts) > 0 && max(held.CPU, held.Memory, held.Disk) > maxResource {
@@ -195,7 +195,7 @@ func (p *TaskPart) validate(t *Task) error {
 	}
 	switch {
 	case p.Config["runtime"] != nil:
-		return in("config", errorAt("runtime", "runtime must be set in the task's config, which also covers hooks"))
+		return inBlock("config", errorAt("runtime", "runtime must be set in the task's config, which also covers hooks"))
 	case p.Kind == KindSidecar && RuntimeOf(t.Config) != "":
 		return errorAt("", "a task with a runtime cannot have sidecars, because gVisor and Kata don't share a container's network: use a separate task")
 	case p.Kind == KindSidecar && p.Timeout != 0:
@@ -207,7 +207,7 @@ func (p *TaskPart) validate(t *Task) error {
 		for _, name := range []string{"dns", "dns_options", "dns_search", "domainname", "extra_hosts", "hostname",
 			"network_mode"} {
 			if _, ok := p.Config[name]; ok {
-				return in("config",
+				return inBlock("config",
 					errorAt(name,
 						"%s must be set in the task's config, because sidecars share the main container's network",
 						name))
@@ -216,13 +216,13 @@ func (p *TaskPart) validate(t *Task) error {
 		sysctls, _ := OptionStringMap(p.Config["sysctls"])
 		for _, name := range sortedKeys(sysctls) {
 			if strings.HasPrefix(name, "net.") {
-				return in("config", errorAt("sysctls",
+				return inBlock("config", errorAt("sysctls",
 					"%.80s must be set in the task's config, because sidecars share the main container's network",
 					name))
 			}
 		}
 	}
-	return in("resources", p.Resources.validate(t.Driver))
+	return inBlock("resources", p.Resources.validate(t.Driver))
 }
 
 // PartStatus is the status of a sidecar or hook. It is fetched from the node on demand and never persisted.

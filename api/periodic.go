@@ -114,27 +114,27 @@ func (j *Job) validateLaunches() error {
 	}
 	switch {
 	case !j.Type.Completes():
-		return in("periodic",
+		return inBlock("periodic",
 			errorAt("", "periodic is only allowed in batch and sysbatch jobs: a %s job runs until it is stopped",
 				j.Type))
 	case len(ShortName(j.Name)) > maxPeriodicName:
-		return in("periodic",
+		return inBlock("periodic",
 			errorAt("",
 				"the name of a periodic job must be at most %d characters: each run appends a timestamp",
 				maxPeriodicName))
 	case len(p.Crons) == 0:
-		return in("periodic", errorAt("crons", `crons is required: specify cron expressions, such as ["30 2 * * *"]`))
+		return inBlock("periodic", errorAt("crons", `crons is required: specify cron expressions, such as ["30 2 * * *"]`))
 	case len(p.Crons) > maxCrons:
-		return in("periodic", tooMany("crons", "crons", maxCrons, len(p.Crons)))
+		return inBlock("periodic", tooMany("crons", "crons", maxCrons, len(p.Crons)))
 	case p.OnMissed != MissedSkip && p.OnMissed != MissedRun:
-		return in("periodic", notOneOf("on_missed", p.OnMissed, MissedSkip, MissedRun))
+		return inBlock("periodic", notOneOf("on_missed", p.OnMissed, MissedSkip, MissedRun))
 	}
 	if _, err := cron.LoadZone(p.TimeZone); err != nil {
-		return in("periodic", errorAt("time_zone", "%w", err))
+		return inBlock("periodic", errorAt("time_zone", "%w", err))
 	}
 	for _, line := range p.Crons {
 		if _, err := cron.Parse(line); err != nil {
-			return in("periodic", errorAt("crons", "crons: %w", err))
+			return inBlock("periodic", errorAt("crons", "crons: %w", err))
 		}
 	}
 	return nil

@@ -173,10 +173,10 @@ func (t *Task) validatePorts() error {
 			return errorAt(fmt.Sprintf("port %q", p.Label), "port %q is defined twice", p.Label)
 		}
 		if err := t.validatePort(p); err != nil {
-			return in(fmt.Sprintf("port %q", p.Label), err)
+			return inBlock(fmt.Sprintf("port %q", p.Label), err)
 		}
 		if k := slices.IndexFunc(t.Ports[:i], p.Collides); k >= 0 {
-			return in(fmt.Sprintf("port %q", p.Label), errorAt("static", "static port %d is already used by port %q",
+			return inBlock(fmt.Sprintf("port %q", p.Label), errorAt("static", "static port %d is already used by port %q",
 				max(p.Static, t.Ports[k].Static), t.Ports[k].Label))
 		}
 	}

@@ -111,7 +111,7 @@ func (t *Task) validateRelease(kind JobType) error {
 	if err := c.validateSecretReferences(); err != nil {
 		return err
 	}
-	return in("resources", c.Resources.validate(t.Driver))
+	return inBlock("resources", c.Resources.validate(t.Driver))
 }
 
 // sameRelease reports whether two versions of a task have the same code and release step. The values of secrets and

@@ -48,11 +48,11 @@ func (t *Task) validateRestartCondition(kind JobType) error {
 	}
 	switch {
 	case kind != JobService:
-		return in("restart", errorAt("condition", "condition is only allowed in service jobs, not in %s jobs", kind))
+		return inBlock("restart", errorAt("condition", "condition is only allowed in service jobs, not in %s jobs", kind))
 	case c != RestartOnFailure && c != RestartNever:
-		return in("restart", notOneOf("condition", c, RestartAny, RestartOnFailure, RestartNever))
+		return inBlock("restart", notOneOf("condition", c, RestartAny, RestartOnFailure, RestartNever))
 	case t.Update.Canary > 0 && len(t.Routes)+len(t.Exposes) == 0:
-		return in("update", errorAt("canary", "canary is not allowed in a task that may complete"))
+		return inBlock("update", errorAt("canary", "canary is not allowed in a task that may complete"))
 	case t.Reschedule.Attempts != 0:
 		return errorAt("reschedule", "a task with the restart condition %q is never rescheduled: remove one of them", c)
 	}

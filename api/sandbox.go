@@ -78,9 +78,9 @@ func (t *Task) validateJava() error {
 	case o.Jar == "" && o.Class == "":
 		return errorAt("config", `the java driver requires a jar or a class, as in config { jar = "app.jar" }`)
 	case o.Version < 0 || o.Version == 1:
-		return in("config", errorAt("version", "version must be a major version such as 8 or 21, got %d", o.Version))
+		return inBlock("config", errorAt("version", "version must be a major version such as 8 or 21, got %d", o.Version))
 	case o.Class == "" && len(o.ClassPath) > 0:
-		return in("config", errorAt("class_path", "Java ignores class_path when it runs a jar: also set class"))
+		return inBlock("config", errorAt("class_path", "Java ignores class_path when it runs a jar: also set class"))
 	case o.Jar != "" && !path.IsAbs(o.Jar):
 		return t.checkInArtifact("jar", o.Jar)
 	}
@@ -101,7 +101,7 @@ func (t *Task) validateGuest() error {
 		return errorAt("resources", `a virtual machine needs at least %d MiB, as in resources { memory = "1GiB" }`,
 			MinGuestMemory)
 	case o.Volume != "" && !slices.ContainsFunc(t.Mounts(), keepsDisk):
-		return in("config", errorAt("volume", "the task has no writable volume %.80q: add a volume block", o.Volume))
+		return inBlock("config", errorAt("volume", "the task has no writable volume %.80q: add a volume block", o.Volume))
 	}
 	for _, v := range t.Mounts() {
 		if !keepsDisk(v) {
@@ -119,12 +119,12 @@ func (t *Task) validateGuest() error {
 // checkInArtifact checks that an option names one of the task's artifacts, or a file in one.
 func (t *Task) checkInArtifact(option, file string) error {
 	if rest, ok := strings.CutPrefix(file, ArtifactsDirectory+"/"); ok {
-		return in("config", errorAt(option, "%s is relative to %s: write %.80q", option, ArtifactsDirectory, rest))
+		return inBlock("config", errorAt(option, "%s is relative to %s: write %.80q", option, ArtifactsDirectory, rest))
 	}
 	name, _, _ := strings.Cut(path.Clean(file), "/")
 	if strings.Contains(name, "${") || t.Artifact(name) != nil {
 		return nil
 	}
-	return in("config", errorAt(option, "%s must name an artifact, got %.80q: add artifact %.80q { source = ... }",
+	return inBlock("config", errorAt(option, "%s must name an artifact, got %.80q: add artifact %.80q { source = ... }",
 		option, file, path.Base(file)))
 }

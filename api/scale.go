@@ -157,13 +157,13 @@ func (t *Task) validateScale(kind JobType) error {
 		return nil
 	}
 	if kind != JobService {
-		return in("scale", errorAt("", "scale is only allowed in service jobs, not in a %s job", kind))
+		return inBlock("scale", errorAt("", "scale is only allowed in service jobs, not in a %s job", kind))
 	}
 	if err := t.Scale.validate(); err != nil {
-		return in("scale", err)
+		return inBlock("scale", err)
 	}
 	if t.Scale.Requests > 0 && !slices.ContainsFunc(t.Routes, func(r Route) bool { return r.Redirect == "" }) {
-		return in("scale", errorAt("requests", "scaling on requests requires a route, because requests are counted by the edge nodes. Add a route block, or scale on cpu or memory"))
+		return inBlock("scale", errorAt("requests", "scaling on requests requires a route, because requests are counted by the edge nodes. Add a route block, or scale on cpu or memory"))
 	}
 	if lowest, highest := t.Scale.Bounds(); t.Count < lowest || t.Count > highest {
 		return errorAt("count", "count must be between the scale block's min (%d) and max (%d), got %d", lowest,
@@ -206,7 +206,7 @@ func (s *Scale) validate() error {
 			err = s.checkLimits(at.Min, at.Max)
 		}
 		if err != nil {
-			return in(fmt.Sprintf("at %q", at.Cron), err)
+			return inBlock(fmt.Sprintf("at %q", at.Cron), err)
 		}
 	}
 	return nil

@@ -129,7 +129,7 @@ func (j *Job) validateSeeds() error {
 				continue
 			}
 			if r.Seed == nil || r.Seed.Source != want {
-				return in(fmt.Sprintf("task %q", t.Name), errorAt(fmt.Sprintf("volume %q", r.Name),
+				return inBlock(fmt.Sprintf("task %q", t.Name), errorAt(fmt.Sprintf("volume %q", r.Name),
 					"every mount of volume %s needs the same seed: set seed = %.80q", r.AsDeclared(), want))
 			}
 		}

@@ -85,11 +85,11 @@ func (j *Job) validateWriters() error {
 			_, count = t.Scale.Bounds()
 		}
 		if err := j.checkOneWriter(t, count); err != nil {
-			return in(fmt.Sprintf("task %q", t.Name), errorAt("", "%w", err))
+			return inBlock(fmt.Sprintf("task %q", t.Name), errorAt("", "%w", err))
 		}
 		for _, r := range t.SharedMounts {
 			if err := r.validateShared(); err != nil {
-				return in(fmt.Sprintf("task %q", t.Name), in(fmt.Sprintf("volume %q", r.Name), err))
+				return inBlock(fmt.Sprintf("task %q", t.Name), inBlock(fmt.Sprintf("volume %q", r.Name), err))
 			}
 		}
 	}

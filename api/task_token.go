@@ -45,13 +45,13 @@ func (t *Task) validateAPI() error {
 	case t.API == nil:
 		return nil
 	case t.API.Role != RoleViewer && t.API.Role != RoleCI:
-		return in("api", errorAt("role", `role must be "viewer" to read, or "ci" to run jobs, got %.40q`, t.API.Role))
+		return inBlock("api", errorAt("role", `role must be "viewer" to read, or "ci" to run jobs, got %.40q`, t.API.Role))
 	case t.Driver == DriverQEMU:
-		return in("api", errorAt("", "the qemu driver cannot give a token to its guest"))
+		return inBlock("api", errorAt("", "the qemu driver cannot give a token to its guest"))
 	}
 	for _, file := range []string{TokenFile, RootCertificateFile} {
 		if err := t.checkDestination(Template{Destination: file}, t.Templates); err != nil {
-			return in("api", errorAt("", "the api block needs the path %s, which %w", file, err))
+			return inBlock("api", errorAt("", "the api block needs the path %s, which %w", file, err))
 		}
 	}
 	return nil

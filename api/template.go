@@ -100,7 +100,7 @@ func (t *Task) validateTemplates() error {
 	}
 	for i, f := range t.Templates {
 		if err := t.CheckTemplate(f, t.Templates[:i]); err != nil {
-			return in(fmt.Sprintf("template %.80q", f.Destination), err)
+			return inBlock(fmt.Sprintf("template %.80q", f.Destination), err)
 		}
 	}
 	return t.validateSecretReferences()

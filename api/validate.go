@@ -29,7 +29,7 @@ func (j *Job) Validate() error {
 			err = j.validateWriterPerTask(t)
 		}
 		if err != nil {
-			return Errorf(CodeInvalid, "job %q: %w", j.Name, in(fmt.Sprintf("task %q", t.Name), err))
+			return Errorf(CodeInvalid, "job %q: %w", j.Name, inBlock(fmt.Sprintf("task %q", t.Name), err))
 		}
 	}
 	err := j.validateSize()
@@ -78,7 +78,7 @@ func (j *Job) validateContents() error {
 			return fmt.Errorf("task %q is defined twice", t.Name)
 		}
 		if err := j.validateTask(t); err != nil {
-			return in(fmt.Sprintf("task %q", t.Name), err)
+			return inBlock(fmt.Sprintf("task %q", t.Name), err)
 		}
 	}
 	if err := j.validateAcrossTasks(); err != nil {
@@ -114,9 +114,9 @@ func (j *Job) validateTask(t *Task) error {
 		return err
 	}
 	if err := t.Update.validateFor(j.Type); err != nil {
-		return in("update", err)
+		return inBlock("update", err)
 	}
-	return in("release", t.validateRelease(j.Type))
+	return inBlock("release", t.validateRelease(j.Type))
 }
 
 func (j *Job) validateSettings() error {
@@ -175,24 +175,24 @@ func (t *Task) validate() error {
 		}
 	}
 	if err := t.Resources.validate(t.Driver); err != nil {
-		return in("resources", err)
+		return inBlock("resources", err)
 	}
 	if err := t.validateDevices(); err != nil {
-		return in("resources", err)
+		return inBlock("resources", err)
 	}
 	if err := t.Restart.validate(); err != nil {
-		return in("restart", err)
+		return inBlock("restart", err)
 	}
 	if err := t.Reschedule.validate(t); err != nil {
-		return in("reschedule", err)
+		return inBlock("reschedule", err)
 	}
 	if err := t.Update.validate(); err != nil {
-		return in("update", err)
+		return inBlock("update", err)
 	}
 	if err := t.validateMigrate(); err != nil {
-		return in("migrate", err)
+		return inBlock("migrate", err)
 	}
-	return in("disconnect", t.Disconnect.validate())
+	return inBlock("disconnect", t.Disconnect.validate())
 }
 
 // validateProgram checks the driver, its options, and the program.
@@ -285,7 +285,7 @@ func (t *Task) validateEnvironment() error {
 		case key == "" || !printableUpTo(key, maxKey) || strings.ContainsAny(key, "=\x00\n"):
 			return errorAt("env", "env: invalid variable name %.80q", key)
 		case len(t.Env[key]) > maxValue || strings.ContainsRune(t.Env[key], 0):
-			return in("env", errorAt(key,
+			return inBlock("env", errorAt(key,
 				"%s must be at most %d bytes and must not contain NUL characters", key, maxValue))
 		}
 	}
@@ -306,7 +306,7 @@ func checkPairs(what string, m map[string]string) error {
 			return errorAt(what, "%s: invalid key %.80q", what, key)
 		}
 		if len(m[key]) > maxText {
-			return in(what, errorAt(key, "%s must be at most %d bytes", key, maxText))
+			return inBlock(what, errorAt(key, "%s must be at most %d bytes", key, maxText))
 		}
 	}
 	return nil
@@ -388,7 +388,7 @@ func (t *Task) validateKind(kind JobType) error {
 		return err
 	}
 	if err := t.Disconnect.validateFor(kind); err != nil {
-		return in("disconnect", err)
+		return inBlock("disconnect", err)
 	}
 	if !kind.EveryNode() {
 		return nil
@@ -400,7 +400,7 @@ func (t *Task) validateKind(kind JobType) error {
 		return errorAt("affinity",
 			"affinity is not allowed in a %s job, which runs on every node: use constraint to exclude nodes", kind)
 	case len(t.DependsOn) > 0:
-		return in(fmt.Sprintf("depends_on %q", t.DependsOn[0].Task),
+		return inBlock(fmt.Sprintf("depends_on %q", t.DependsOn[0].Task),
 			errorAt("", "%w", Errorf(CodeNotSupported, "depends_on is not supported in a %s job yet", kind)))
 	case len(t.Spreads) > 0:
 		return errorAt("spread", "spread is not allowed in a %s job, which runs one instance on every node", kind)

@@ -29,7 +29,7 @@ func (t *Task) validateDevices() error {
 			return errorAt(block, "device %q is defined twice: use count to request multiple devices", d.Type)
 		}
 		if err := d.validate(); err != nil {
-			return in(block, err)
+			return inBlock(block, err)
 		}
 	}
 	return nil
@@ -48,7 +48,7 @@ func (d DeviceRequest) validate() error {
 	}
 	for i, c := range d.Constraints {
 		if err := c.validateDevice(); err != nil {
-			return in(fmt.Sprintf("constraint %d", i+1), err)
+			return inBlock(fmt.Sprintf("constraint %d", i+1), err)
 		}
 	}
 	return nil

@@ -16,11 +16,11 @@ func CheckOptions(driver string, options map[string]any) error {
 	for _, name := range sortedKeys(options) {
 		i := slices.IndexFunc(known, func(o DriverOption) bool { return o.Name == name })
 		if i < 0 {
-			return Errorf(CodeInvalid, "%w", in("config",
+			return Errorf(CodeInvalid, "%w", inBlock("config",
 				errorAt(name, "the %s driver does not support option %.40q", driver, name)))
 		}
 		if err := known[i].check(options[name]); err != nil {
-			return Errorf(CodeInvalid, "%w", in("config", errorAt(name, "%s %w", name, err)))
+			return Errorf(CodeInvalid, "%w", inBlock("config", errorAt(name, "%s %w", name, err)))
 		}
 	}
 	return nil

@@ -21,22 +21,22 @@ func (t *Task) validatePlacement() error {
 	}
 	for i, c := range t.Constraints {
 		if err := c.Validate(); err != nil {
-			return in(fmt.Sprintf("constraint %d", i+1), err)
+			return inBlock(fmt.Sprintf("constraint %d", i+1), err)
 		}
 		if o := slices.IndexFunc(t.Constraints[:i], c.Excludes); o >= 0 {
-			return in(fmt.Sprintf("constraint %d", i+1),
+			return inBlock(fmt.Sprintf("constraint %d", i+1),
 				errorAt("value", "conflicting constraints: %s cannot be both %.80q and %.80q. To allow multiple values, use the regexp operator",
 					c.Attribute, c.Value, t.Constraints[o].Value))
 		}
 	}
 	for i, a := range t.Affinities {
 		if err := a.validate(); err != nil {
-			return in(fmt.Sprintf("affinity %d", i+1), err)
+			return inBlock(fmt.Sprintf("affinity %d", i+1), err)
 		}
 	}
 	for i, s := range t.Spreads {
 		if err := s.validate(); err != nil {
-			return in(fmt.Sprintf("spread %d", i+1), err)
+			return inBlock(fmt.Sprintf("spread %d", i+1), err)
 		}
 	}
 	return nil
@@ -110,7 +110,7 @@ func (s Spread) validate() error {
 	sum := 0
 	for i, t := range s.Targets {
 		if t.Percent < 0 || t.Percent > maxPercentage {
-			return in(fmt.Sprintf("target %q", t.Value), outOfRange("percent", 0, maxPercentage, t.Percent))
+			return inBlock(fmt.Sprintf("target %q", t.Value), outOfRange("percent", 0, maxPercentage, t.Percent))
 		}
 		if slices.ContainsFunc(s.Targets[:i], func(o SpreadTarget) bool { return o.Value == t.Value }) {
 			return errorAt(fmt.Sprintf("target %q", t.Value), "target %.80q is defined twice", t.Value)

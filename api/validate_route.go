@@ -27,7 +27,7 @@ func (t *Task) validateRoutes() error {
 	for i := range t.Routes {
 		r := &t.Routes[i]
 		if err := t.validateRoute(r); err != nil {
-			return in(r.Block(), err)
+			return inBlock(r.Block(), err)
 		}
 	}
 	return nil

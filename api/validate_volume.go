@@ -64,27 +64,27 @@ func (t *Task) validateVolumes() error {
 			return errorAt(block, "volume name %.80q %w", v.Name, err)
 		}
 		if err := v.validate(t.Driver); err != nil {
-			return in(block, err)
+			return inBlock(block, err)
 		}
 		if err := v.validateFiles(t.Driver); err != nil {
-			return in(block, err)
+			return inBlock(block, err)
 		}
 		if t.Update.Order == OrderStartFirst && v.OneWriter() {
-			return in("update",
+			return inBlock("update",
 				errorAt("order", "order = %q is not allowed with the single-writer volume %q, because both instances would write to it: use %q, or access = %q",
 					OrderStartFirst, v.Name, OrderStopFirst, AccessMultiWriter))
 		}
 		if t.Update.Canary > 0 && v.OneWriter() {
-			return in("update", errorAt("canary", "canary is not allowed with the single-writer volume %q, because the canary and the old instance would both write to it", v.Name))
+			return inBlock("update", errorAt("canary", "canary is not allowed with the single-writer volume %q, because the canary and the old instance would both write to it", v.Name))
 		}
 		for _, o := range mounts[:i] {
 			switch {
 			case o.Name == v.Name:
 				return errorAt(block, "volume %q is defined twice", v.Name)
 			case o.Source == v.Source && !v.agreesWith(o):
-				return in(block, errorAt("source", "volume %q also writes to %q, so access and replicated must be the same in both", o.Name, v.Source))
+				return inBlock(block, errorAt("source", "volume %q also writes to %q, so access and replicated must be the same in both", o.Name, v.Source))
 			case o.Destination == v.Destination && v.Destination != "":
-				return in(block, errorAt("destination", "destination %.80q is already used by volume %q", v.Destination,
+				return inBlock(block, errorAt("destination", "destination %.80q is already used by volume %q", v.Destination,
 					o.Name))
 			}
 		}

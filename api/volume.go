@@ -209,8 +209,8 @@ const AttrRestic = "volume.restic"
 // Own reports whether the volume is one that Cube has named for the request's job.
 func (r *VolumeRequest) Own() bool { return r.Kind == VolumeOwn || r.Kind == VolumePerNode }
 
-// Creates reports whether a node that lacks the volume creates it when the instance starts.
-func (r *VolumeRequest) Creates() bool {
+// CreatesIfMissing reports whether a node that lacks the volume creates it when the instance starts.
+func (r *VolumeRequest) CreatesIfMissing() bool {
 	if !r.Own() {
 		return false
 	}

@@ -87,7 +87,8 @@ func (j *Job) validateVolumeBackups() error {
 					r.AsDeclared())
 			}
 			if err != nil {
-				return in(fmt.Sprintf("task %q", t.Name), in(fmt.Sprintf("volume %q", r.Name), in("backup", err)))
+				err = inBlock(fmt.Sprintf("volume %q", r.Name), inBlock("backup", err))
+				return inBlock(fmt.Sprintf("task %q", t.Name), err)
 			}
 			bySource[r.Source] = block{t.Name, r.Backup}
 		}

@@ -93,9 +93,9 @@ func AskedVolume(namespace, typed string) (v NodeVolume, _ error) {
 	return v, nil
 }
 
-// Fits reports whether Cube could have given a volume this label and name. Labels come from nodes, and must not take
-// names away from other namespaces.
-func (l VolumeLabel) Fits(name string) bool {
+// MatchesName reports whether Cube could have given a volume this label and name. Labels come from nodes, and must not
+// take names away from other namespaces.
+func (l VolumeLabel) MatchesName(name string) bool {
 	if CheckName(ShortName(l.Owner)) != nil || CheckVolumeName(l.Source) != nil {
 		return false
 	}

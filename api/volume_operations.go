@@ -148,8 +148,8 @@ type VolumeMove struct {
 // IsImport reports whether a user uploads the move's data.
 func (m *VolumeMove) IsImport() bool { return m.Backup != nil && m.Backup.Source == FromUpload }
 
-// Undecided reports whether the move can still fail or be canceled.
-func (m *VolumeMove) Undecided() bool {
+// Cancelable reports whether the move can still fail or be canceled.
+func (m *VolumeMove) Cancelable() bool {
 	return m.Stage == MoveChecking || m.Stage == MoveStopping || m.Stage == MoveCopying
 }
 
@@ -163,7 +163,7 @@ func (m *VolumeMove) Locks(node string) bool {
 		return node == m.To // The other copy is among its node's SpareCopies.
 	}
 	switch {
-	case m.Undecided():
+	case m.Cancelable():
 		return node == m.From || node == m.To
 	case m.Stage == MoveSwitched:
 		return node == m.From

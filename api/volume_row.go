@@ -85,13 +85,14 @@ func (v *Volume) find(match func(Copy) bool) *Copy {
 // Home returns the copy that the volume's instances use or wait for. If it is nil, they start empty.
 func (v *Volume) Home() *Copy { return v.find(func(c Copy) bool { return c.State.IsHome() }) }
 
-// On returns a node's copy in the given state, or nil.
-func (v *Volume) On(node string, state CopyState) *Copy {
+// CopyOnNode returns a node's copy in the given state, or nil.
+func (v *Volume) CopyOnNode(node string, state CopyState) *Copy {
 	return v.find(func(c Copy) bool { return c.NodeID == node && c.State == state })
 }
 
-// Undecided returns a conflicting copy if nothing but the order of the nodes' reports speaks against it, or else nil.
-func (v *Volume) Undecided() *Copy {
+// ContestedCopy returns a conflicting copy if nothing but the order of the nodes' reports speaks against it, or else
+// nil.
+func (v *Volume) ContestedCopy() *Copy {
 	return v.find(func(c Copy) bool { return v.Found && c.State == CopyConflicting })
 }
 
@@ -100,7 +101,7 @@ func (v *Volume) Refuses(j *Job) Reason {
 	switch {
 	case cmp.Or(v.Owner, j.VolumeOwner()) != j.VolumeOwner():
 		return reason.VolumeOfJob.New(v.Name, ShortName(v.Owner))
-	case v.Undecided() != nil:
+	case v.ContestedCopy() != nil:
 		return reason.SeveralCopies.New(v.Name)
 	}
 	return ""

@@ -40,7 +40,7 @@ func (s *session) report(ctx context.Context) error {
 		}
 		r = retrier{}
 		s.latency.Store(int64(time.Since(now)))
-		s.out.Space(now, resp.Spacing)
+		s.out.SetSpacing(now, resp.Spacing)
 		if loadInterval > 0 {
 			loadInterval = max(s.c.cfg.Tuning.LoadInterval, resp.LoadEvery)
 		}

@@ -74,7 +74,7 @@ func (r *machineRecovery) run(ctx context.Context, s *cli.Session, c api.Cluster
 		ctx, stop := r.s.Interrupt(ctx)
 		defer stop()
 		if err := r.carryOut(ctx); ctx.Err() != nil {
-			return fmt.Errorf("interrupted, but restores that have begun continue. To finish, run %s", r.again())
+			return fmt.Errorf("interrupted, but restores that have begun continue. To finish, run %s", r.repeatCommand())
 		} else if err != nil {
 			return err
 		}
@@ -108,7 +108,7 @@ func (r *machineRecovery) awaitDatabases(ctx context.Context) (err error) {
 	return err
 }
 
-func (r *machineRecovery) again() string {
+func (r *machineRecovery) repeatCommand() string {
 	return fmt.Sprintf("'cube node recover %.8s'", r.plan.NodeID)
 }
 
@@ -218,7 +218,7 @@ func (r *machineRecovery) printBlocked() {
 	if !r.plan.Removed {
 		r.s.Print(cli.Printable(r.plan.NodeName) + " stays in the cluster. ")
 	}
-	r.s.Print("To go on after that, run " + r.again() + "\n")
+	r.s.Print("To go on after that, run " + r.repeatCommand() + "\n")
 }
 
 // ask gets the consent for all steps, from the flags or with one question.

@@ -133,7 +133,7 @@ func printMoveResult(ctx context.Context, m *wait.Monitor, cluster api.Cluster, 
 	}
 	name := move.Volume.Name
 	switch {
-	case move.Undecided():
+	case move.Cancelable():
 		log(true, "Detached. To check progress, run 'cube volume status %s'", name)
 	case move.Failure != "":
 		log(true, "Failed to move volume %s: %s. The data is still on %s", name, move.Failure, move.FromName)

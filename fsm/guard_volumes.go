@@ -230,7 +230,7 @@ func (c *comparison) restores() {
 // has a volume. It may have moved to one of them.
 func (c *comparison) absentWriters(node, name string) {
 	v := c.before.VolumeAt(node, name)
-	vanished := v.On(node, api.CopyMissing) != nil && c.before.controls(node)
+	vanished := v.CopyOnNode(node, api.CopyMissing) != nil && c.before.controls(node)
 	if !vanished || c.deleted {
 		return
 	}

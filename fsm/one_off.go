@@ -157,7 +157,7 @@ func (t *tables) pinToData(parent, child *api.Job, instances []allocation) error
 		return nil
 	}
 	node := ""
-	for _, b := range t.homesOf(parent, task.Name, o.Slot) {
+	for _, b := range t.bindingsOfSlot(parent, task.Name, o.Slot) {
 		node = b.NodeID
 	}
 	for _, b := range t.HostBindings(parent, parent.Task(task.Name), o.Slot) {

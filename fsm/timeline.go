@@ -3,7 +3,7 @@ package fsm
 import "cube/internal/model"
 
 // Timeline returns the given job's timeline, oldest row first. The caller must not modify the rows.
-func (s *Snapshot) Timeline(job string) []*model.TimelineEntry { return s.timeline.Of(job) }
+func (s *Snapshot) Timeline(job string) []*model.TimelineEntry { return s.timeline.EntriesOfJob(job) }
 
 // persistTimeline writes the rows, ordered by job.
 func (t *tables) persistTimeline(k *snapshotWriter) {

@@ -103,8 +103,8 @@ func (t *volumeTables) copiesOf(job string) (copies [][]api.VolumeBinding) {
 	return copies
 }
 
-// homesOf returns the volumes that keep a slot on a node. Another slot may have decided where a shared one is.
-func (t *tables) homesOf(job *api.Job, task string, slot uint32) (homes []api.VolumeBinding) {
+// bindingsOfSlot returns the volumes that keep a slot on a node. Another slot may have decided where a shared one is.
+func (t *tables) bindingsOfSlot(job *api.Job, task string, slot uint32) (homes []api.VolumeBinding) {
 	for _, r := range job.BoundClaims(job.Task(task).ForSlot(slot)) {
 		b, ok := t.volumes.bindingOfSlot(job, task, slot, r.Source)
 		if !ok && r.Own() {
@@ -119,7 +119,7 @@ func (t *tables) homesOf(job *api.Job, task string, slot uint32) (homes []api.Vo
 
 // checkBindings returns the reason the slot cannot run on the given node, or "" if all of its data is there.
 func (t *tables) checkBindings(job *api.Job, task string, slot uint32, node string) api.Reason {
-	for _, b := range t.homesOf(job, task, slot) {
+	for _, b := range t.bindingsOfSlot(job, task, slot) {
 		if n, _ := t.nodes.get(node); !b.Allows(n.node) {
 			return b.Lacks(n.node)
 		}
@@ -137,7 +137,7 @@ func (t *tables) checkOwnVolumes(job *api.Job, p *model.Placement) api.Reason {
 		if why := v.Refuses(job); why != "" {
 			return why
 		}
-		if v.On(p.Node, api.CopyMissing) != nil {
+		if v.CopyOnNode(p.Node, api.CopyMissing) != nil {
 			return reason.VolumeMissing.New(v.Name)
 		}
 	}

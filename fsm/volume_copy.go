@@ -60,10 +60,10 @@ func (s *state) noteCopy(n *api.Node, found *api.NodeVolume, restored bool) api.
 			v = s.stepVolume(v, volume.Seen{Node: placeOf(at.node), Record: held.CopyRecord})
 		}
 	}
-	if v.On(n.ID, api.CopyMissing) != nil {
+	if v.CopyOnNode(n.ID, api.CopyMissing) != nil {
 		s.stopWithoutData(n.ID)
 	}
-	needsUpdate := found.Label != v.VolumeLabel || v.On(n.ID, api.CopyReplaced) != nil
+	needsUpdate := found.Label != v.VolumeLabel || v.CopyOnNode(n.ID, api.CopyReplaced) != nil
 	if v.ID != "" && needsUpdate {
 		s.touch(WatchKey{Table: TableVolumes}) // The leader has something to tell the node.
 	}
@@ -108,7 +108,7 @@ func (t *tables) candidateVolumes(found *api.NodeVolume) []api.Volume {
 }
 
 func (s *state) volumeByLabel(node, name string, l api.VolumeLabel, namespaces api.NamespaceList) api.Volume {
-	if v := s.existingOrNewVolume(node, name, l); l.Fits(name) && namespaces.Allows(api.NamespaceOf(v.Owner)) {
+	if v := s.existingOrNewVolume(node, name, l); l.MatchesName(name) && namespaces.Allows(api.NamespaceOf(v.Owner)) {
 		return v
 	}
 	return api.Volume{}
@@ -117,7 +117,7 @@ func (s *state) volumeByLabel(node, name string, l api.VolumeLabel, namespaces a
 // incomingVolume returns the volume that has an incoming copy in a node's directory.
 func (t *tables) incomingVolume(node, name string) api.Volume {
 	return firstVolume(t.volumes.volumesOnNode(node, name), func(v *api.Volume) bool {
-		return v.On(node, api.CopyIncoming) != nil
+		return v.CopyOnNode(node, api.CopyIncoming) != nil
 	})
 }
 

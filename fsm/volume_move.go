@@ -144,7 +144,7 @@ func (t *tables) VolumeMoveMayAdvance(m *api.VolumeMove, to api.VolumeMoveStage)
 		// though they are marked lost.
 		n, ok := t.nodes.get(m.From)
 		sourceReady := ok && n.node.Status == api.NodeReady
-		return m.Undecided() && sourceReady && t.volumeUsers(n.handle)[m.Volume.Name] == api.VolumeUsers{}
+		return m.Cancelable() && sourceReady && t.volumeUsers(n.handle)[m.Volume.Name] == api.VolumeUsers{}
 	case api.MoveSwitched:
 		n, ok := t.nodes.get(m.To)
 		targetReady := ok && n.node.Status == api.NodeReady
@@ -152,7 +152,7 @@ func (t *tables) VolumeMoveMayAdvance(m *api.VolumeMove, to api.VolumeMoveStage)
 	case api.MoveComplete:
 		return m.Stage == api.MoveSwitched
 	case api.MoveReverting:
-		return m.Undecided()
+		return m.Cancelable()
 	}
 	return to == api.MoveFailed && m.Stage == api.MoveReverting
 }

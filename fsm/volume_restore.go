@@ -42,7 +42,7 @@ func (c *RestoreVolume) apply(s *state, _ string) Result {
 
 func (t *tables) moveInTheWay(m *api.VolumeMove) error {
 	advice := "See 'cube volume status " + m.Volume.Name + "'"
-	if !m.Undecided() && !t.controls(m.To) {
+	if !m.Cancelable() && !t.controls(m.To) {
 		advice = fmt.Sprintf("That waits for node %s. If it is permanently lost, run 'cube node remove %.8s'", m.ToName,
 			m.To)
 	}
@@ -63,7 +63,7 @@ func (t *tables) checkRestore(c *RestoreVolume) error {
 		if m.Volume.Name != name {
 			continue
 		}
-		sameData := m.Backup != nil && m.Backup.Lineage == c.Backup.Lineage && m.Undecided()
+		sameData := m.Backup != nil && m.Backup.Lineage == c.Backup.Lineage && m.Cancelable()
 		locksSource := c.From != "" && m.Locks(c.From)
 		if sameData || m.Locks(c.To) || locksSource {
 			return t.moveInTheWay(m)

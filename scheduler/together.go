@@ -145,7 +145,7 @@ func (w *wholeJob) otherTaskCreates(r *request, volume string) bool {
 
 func (r *request) creates(volume string) bool {
 	return slices.ContainsFunc(r.task.Volumes, func(v api.VolumeRequest) bool {
-		return v.Source == volume && v.Creates()
+		return v.Source == volume && v.CreatesIfMissing()
 	})
 }
 

@@ -15,7 +15,7 @@ func (r *request) requireVolume(wanted api.VolumeRequest) {
 	job := r.job
 	r.addFixed(
 		fmt.Sprintf("volume %s %t %s %s %t", job.Namespace(), job.NoHost, wanted.Source, wanted.Access,
-			wanted.Creates()),
+			wanted.CreatesIfMissing()),
 		filter{Filter: api.Filter{Kind: api.FilterVolume, Name: wanted.Source}},
 		func(n *api.Node) bool { return n.LacksVolume(job, &wanted) == "" },
 		func(n *api.Node) api.Reason { return n.LacksVolume(job, &wanted) },

@@ -103,7 +103,7 @@ func (r *request) leftAdvice(n *api.Node, volume, owner string) api.Reason {
 
 // refusalAdvice explains what to do about api.Volume.Refuses.
 func (r *request) refusalAdvice(v *api.Volume) api.Reason {
-	if c := v.Undecided(); c != nil {
+	if c := v.ContestedCopy(); c != nil {
 		return reason.ChooseCopy.New(v.Name, c.NodeName, fmt.Sprintf("%.8s", c.ID))
 	}
 	node := cmp.Or(v.Home(), &v.Copies[0]).NodeName

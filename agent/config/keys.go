@@ -17,18 +17,20 @@ type reloadableKey struct {
 
 func reloadableKeys() []reloadableKey {
 	return []reloadableKey{
-		{"log_level", same(func(c *Config) any { return c.LogLevel }), Target.ApplyLogLevel},
+		{"log_level", sameValue(func(c *Config) any { return c.LogLevel }), Target.ApplyLogLevel},
 		{"client.logs", sameLogs, Target.ApplyLogs},
-		{"client.meta", same(func(c *Config) any { return c.Client.Meta }), Target.ApplyNodeSettings},
-		{"client.reserved", same(func(c *Config) any { return c.Client.Reserved }), Target.ApplyNodeSettings},
-		{"client.device", same(func(c *Config) any { return c.Client.Devices }), Target.ApplyNodeSettings},
-		{"client.volume", same(func(c *Config) any { return c.Client.Volumes }), Target.ApplyNodeSettings},
-		{"client.host_access", same(func(c *Config) any { return c.Client.Access.Host }), Target.ApplyNodeSettings},
-		{"client.sandbox", same(func(c *Config) any { return c.Client.Access.Sandbox }), Target.ApplyNodeSettings},
-		{"client.docker_runtimes", same(func(c *Config) any { return c.Client.Access.Runtimes }),
+		{"client.meta", sameValue(func(c *Config) any { return c.Client.Meta }), Target.ApplyNodeSettings},
+		{"client.reserved", sameValue(func(c *Config) any { return c.Client.Reserved }), Target.ApplyNodeSettings},
+		{"client.device", sameValue(func(c *Config) any { return c.Client.Devices }), Target.ApplyNodeSettings},
+		{"client.volume", sameValue(func(c *Config) any { return c.Client.Volumes }), Target.ApplyNodeSettings},
+		{"client.host_access", sameValue(func(c *Config) any { return c.Client.Access.Host }),
 			Target.ApplyNodeSettings},
-		{"client.raw_exec", same(func(c *Config) any { return c.Client.Access.RawExec }), Target.ApplyNodeSettings},
-		{"client.registry", same(func(c *Config) any { return c.Client.Access.Registries }),
+		{"client.sandbox", sameValue(func(c *Config) any { return c.Client.Access.Sandbox }), Target.ApplyNodeSettings},
+		{"client.docker_runtimes", sameValue(func(c *Config) any { return c.Client.Access.Runtimes }),
+			Target.ApplyNodeSettings},
+		{"client.raw_exec", sameValue(func(c *Config) any { return c.Client.Access.RawExec }),
+			Target.ApplyNodeSettings},
+		{"client.registry", sameValue(func(c *Config) any { return c.Client.Access.Registries }),
 			Target.ApplyNodeSettings},
 	}
 }
@@ -41,44 +43,44 @@ type restartKey struct {
 
 func restartKeys() []restartKey {
 	return []restartKey{
-		{"name", same(func(c *Config) any { return c.Name })},
-		{"datacenter", same(func(c *Config) any { return c.Datacenter })},
-		{"data_dir", same(func(c *Config) any { return c.DataDir })},
-		{"bind", same(func(c *Config) any { return c.Bind })},
-		{"advertise", same(func(c *Config) any { return c.Advertise })},
-		{"http", same(func(c *Config) any { return c.HTTP })},
-		{"invite", same(func(c *Config) any { return c.Invitation })},
-		{"invite_file", same(func(c *Config) any { return c.InviteFile })},
-		{"join", same(func(c *Config) any { return c.Join })},
-		{"log_json", same(func(c *Config) any { return c.LogJSON })},
-		{"debug", same(func(c *Config) any { return c.Debug })},
-		{"ui", same(func(c *Config) any { return c.DisableUI })},
+		{"name", sameValue(func(c *Config) any { return c.Name })},
+		{"datacenter", sameValue(func(c *Config) any { return c.Datacenter })},
+		{"data_dir", sameValue(func(c *Config) any { return c.DataDir })},
+		{"bind", sameValue(func(c *Config) any { return c.Bind })},
+		{"advertise", sameValue(func(c *Config) any { return c.Advertise })},
+		{"http", sameValue(func(c *Config) any { return c.HTTP })},
+		{"invite", sameValue(func(c *Config) any { return c.Invitation })},
+		{"invite_file", sameValue(func(c *Config) any { return c.InviteFile })},
+		{"join", sameValue(func(c *Config) any { return c.Join })},
+		{"log_json", sameValue(func(c *Config) any { return c.LogJSON })},
+		{"debug", sameValue(func(c *Config) any { return c.Debug })},
+		{"ui", sameValue(func(c *Config) any { return c.DisableUI })},
 
-		{"server.enabled", same(func(c *Config) any { return c.Server.Enabled })},
-		{"server.bootstrap_expect", same(func(c *Config) any { return c.Server.BootstrapExpect })},
-		{"server.bootstrap_key_file", same(func(c *Config) any { return c.Server.BootstrapKeyFile })},
-		{"server.raft_multiplier", same(func(c *Config) any { return c.Server.RaftMultiplier })},
-		{"server.image_store_size", same(func(c *Config) any { return c.Server.ImageStoreSize })},
+		{"server.enabled", sameValue(func(c *Config) any { return c.Server.Enabled })},
+		{"server.bootstrap_expect", sameValue(func(c *Config) any { return c.Server.BootstrapExpect })},
+		{"server.bootstrap_key_file", sameValue(func(c *Config) any { return c.Server.BootstrapKeyFile })},
+		{"server.raft_multiplier", sameValue(func(c *Config) any { return c.Server.RaftMultiplier })},
+		{"server.image_store_size", sameValue(func(c *Config) any { return c.Server.ImageStoreSize })},
 
-		{"client.enabled", same(func(c *Config) any { return c.Client.Enabled })},
+		{"client.enabled", sameValue(func(c *Config) any { return c.Client.Enabled })},
 		// Only the list of namespaces is reloadable. Turning the driver on or off is not.
-		{"client.raw_exec", same(func(c *Config) any { return c.Client.RawExec })},
-		{"client.sandbox", same(func(c *Config) any { return c.Client.Sandbox })},
-		{"client.image_gc.enabled", same(func(c *Config) any { return c.Client.KeepImages })},
-		{"client.image_gc.interval", same(func(c *Config) any { return c.Client.ImageGCInterval })},
+		{"client.raw_exec", sameValue(func(c *Config) any { return c.Client.RawExec })},
+		{"client.sandbox", sameValue(func(c *Config) any { return c.Client.Sandbox })},
+		{"client.image_gc.enabled", sameValue(func(c *Config) any { return c.Client.KeepImages })},
+		{"client.image_gc.interval", sameValue(func(c *Config) any { return c.Client.ImageGCInterval })},
 
-		{"edge.enabled", same(func(c *Config) any { return [2]bool{c.Edge.Enabled, c.NeverEdge} })},
-		{"edge.bind", same(func(c *Config) any { return c.Edge.Bind })},
-		{"edge.http_port", same(func(c *Config) any { return c.Edge.HTTPPort })},
-		{"edge.https_port", same(func(c *Config) any { return c.Edge.HTTPSPort })},
-		{"edge.trusted_proxies", same(func(c *Config) any { return c.Edge.TrustedProxies })},
-		{"edge.public_addresses", same(func(c *Config) any { return c.Edge.PublicAddresses })},
-		{"edge.proxy_protocol", same(func(c *Config) any { return c.Edge.ProxyProtocol })},
+		{"edge.enabled", sameValue(func(c *Config) any { return [2]bool{c.Edge.Enabled, c.NeverEdge} })},
+		{"edge.bind", sameValue(func(c *Config) any { return c.Edge.Bind })},
+		{"edge.http_port", sameValue(func(c *Config) any { return c.Edge.HTTPPort })},
+		{"edge.https_port", sameValue(func(c *Config) any { return c.Edge.HTTPSPort })},
+		{"edge.trusted_proxies", sameValue(func(c *Config) any { return c.Edge.TrustedProxies })},
+		{"edge.public_addresses", sameValue(func(c *Config) any { return c.Edge.PublicAddresses })},
+		{"edge.proxy_protocol", sameValue(func(c *Config) any { return c.Edge.ProxyProtocol })},
 	}
 }
 
-// same compares plain data. It doesn't work for values that contain functions, such as an x509.CertPool.
-func same(value func(*Config) any) sameFunc {
+// sameValue compares plain data. It doesn't work for values that contain functions, such as an x509.CertPool.
+func sameValue(value func(*Config) any) sameFunc {
 	return func(a, b *Config) bool { return reflect.DeepEqual(value(a), value(b)) }
 }
 

@@ -120,7 +120,7 @@ func (r Route) authorize(p *api.Permissions, req *http.Request) error {
 	return p.Require(r.Capability, api.AllNamespaces)
 }
 
-func (r Route) onlyLooks() bool { return r.Scope == ScopeCaller || r.Capability.OnlyLooks() }
+func (r Route) onlyLooks() bool { return r.Scope == ScopeCaller || r.Capability.IsReadOnly() }
 
 func (r Route) auditEntry(req *http.Request) api.AuditEntry {
 	caller, _ := api.CallerFrom(req.Context())

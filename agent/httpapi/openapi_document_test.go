@@ -87,7 +87,7 @@ func describeAPI(t *testing.T, types *apischema.Generator, messages map[string]M
 
 func schemasOf(types *apischema.Generator, values []any, d apischema.Direction) (list []object) {
 	for _, v := range values {
-		list = append(list, types.Of(reflect.TypeOf(v), d))
+		list = append(list, types.Schema(reflect.TypeOf(v), d))
 	}
 	return list
 }
@@ -146,7 +146,7 @@ func content(types *apischema.Generator, media string, t reflect.Type, d apische
 	if media == mediaText || media == mediaBinary {
 		return object{media: object{}}
 	}
-	return object{media: object{"schema": types.Of(t, d)}}
+	return object{media: object{"schema": types.Schema(t, d)}}
 }
 
 func (r Route) arguments() []reflect.Type {

@@ -140,8 +140,9 @@ func warnAboutGuest(t *api.Task, kind api.JobType, warn func(summary, hint strin
 	}
 }
 
-// StartsOver warns that a stopped batch job with several instances doesn't go on where it was. current may be nil.
-func StartsOver(current, next *api.Job) []api.Problem {
+// StartOverWarnings warns that a stopped batch job with several instances doesn't go on where it was. current may be
+// nil.
+func StartOverWarnings(current, next *api.Job) []api.Problem {
 	if current == nil || !current.Stopped {
 		return nil
 	}

@@ -23,8 +23,8 @@ func DatabaseStays(j *api.Job, task string) api.Problem {
 	return JobWarning(j.Name, Reason(reason.DatabaseStays.New(j.Name+"/"+task)), "")
 }
 
-// DataUnderEarlierCode names the tasks with data that a revert gives another image, unless that needs consent.
-func DataUnderEarlierCode(current, target *api.Job) (found []api.Problem) {
+// RevertWarnings names the tasks with data that a revert gives another image, unless that needs consent.
+func RevertWarnings(current, target *api.Job) (found []api.Problem) {
 	downgrades := current.Downgrades(target)
 	for _, t := range target.Tasks {
 		now := current.Task(t.Name)

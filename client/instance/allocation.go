@@ -91,7 +91,7 @@ func (a *Allocation) Devices() []api.DeviceClaim     { return a.s.Devices }
 func (a *Allocation) TokenIndex() uint64             { return a.s.TokenIndex }
 func (a *Allocation) Moved() bool                    { return a.s.Moved }
 func (a *Allocation) Part() string                   { return a.s.Part }
-func (a *Allocation) Of() uint32                     { return a.s.Of }
+func (a *Allocation) MainRun() uint32                { return a.s.Of }
 func (a *Allocation) Stage() Stage                   { return a.s.Stage }
 func (a *Allocation) Status() model.AllocationStatus { return a.s.Status }
 func (a *Allocation) Instance() driver.Handle        { return a.s.Instance }

@@ -111,8 +111,9 @@ func (o *Outbox) Due(now time.Time) time.Time {
 	return at
 }
 
-// Space applies the spacing that the server has asked for in its answer to the report that was sent at the given time.
-func (o *Outbox) Space(sent time.Time, spacing time.Duration) {
+// SetSpacing applies the spacing that the server has asked for in its answer to the report that was sent at the given
+// time.
+func (o *Outbox) SetSpacing(sent time.Time, spacing time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.spacedUntil, o.busy = sent.Add(spacing), spacing > 0

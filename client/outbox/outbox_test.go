@@ -42,7 +42,7 @@ func TestWhenStatusesAreDue(t *testing.T) {
 		{model.AllocationStatus{Phase: api.PhasePreparing, Restarts: 1, Message: "exited"}, time.Second, 0},
 	} {
 		o, now := New(), time.Now()
-		o.Space(now, c.spacing)
+		o.SetSpacing(now, c.spacing)
 		o.Put(c.status, now)
 		if got := o.Due(now).Sub(now); got != c.want {
 			t.Errorf("%+v is due after %s", c, got)

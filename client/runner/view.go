@@ -78,7 +78,7 @@ func (r *Loop) latestHook(a *instance.Allocation, name string) (latest instance.
 		if h.Part() != name {
 			continue
 		}
-		if latest.ID == 0 || h.Of() > latest.Of {
+		if latest.ID == 0 || h.MainRun() > latest.Of {
 			latest, known = h.State(), true
 		}
 	}

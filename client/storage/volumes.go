@@ -142,7 +142,7 @@ func (s *Service) CheckMounted(t *api.Task) error {
 // disappeared, because a program that finds an empty directory starts over and looks healthy.
 func (s *Service) CreateVolumes(j *api.Job, t *api.Task, a *instance.State) error {
 	for _, v := range t.Volumes {
-		if !v.Creates() || s.cfg.Volumes == nil || s.cfg.Node.Describe().Volume(v.Source) != nil {
+		if !v.CreatesIfMissing() || s.cfg.Volumes == nil || s.cfg.Node.Describe().Volume(v.Source) != nil {
 			continue
 		}
 		if !a.EverStarted() && !slices.Contains(a.HadVolumes, v.Source) {
@@ -181,7 +181,7 @@ func (s *Service) CheckVolumeData(r *launch.Request, t *api.Task) error {
 		return nil
 	}
 	for _, v := range t.Volumes {
-		machinesOwn := r.Job.Type.EveryNode() && !v.Creates()
+		machinesOwn := r.Job.Type.EveryNode() && !v.CreatesIfMissing()
 		if v.Reads() || machinesOwn {
 			continue
 		}

@@ -167,8 +167,8 @@ func diskMounts(j *api.Job) (mounts []diskMount) {
 	return mounts
 }
 
-// in returns the path, given the place of the project.
-func (m diskMount) in(dir string) string {
+// pathIn returns the path, given the place of the project.
+func (m diskMount) pathIn(dir string) string {
 	if m.copied {
 		return path.Join(dir, m.source)
 	}
@@ -184,13 +184,13 @@ func (c *composeInput) checkSharedFiles(ctx context.Context, s *cli.Session, nam
 	}
 	for _, own := range added {
 		// The other job names its place by its repository if it has one, and that may be beside this one.
-		local := own.in(filepath.ToSlash(c.origin.dir))
-		names := []string{local, own.in(c.origin.name())}
+		local := own.pathIn(filepath.ToSlash(c.origin.dir))
+		names := []string{local, own.pathIn(c.origin.name())}
 		if cli.IsDirectory(local) && !api.PathWithin(local, filepath.ToSlash(c.origin.top())) {
 			names = append(names, originOf(ctx, s, local).name())
 		}
 		for _, theirs := range diskMounts(other) {
-			at := theirs.in(path.Dir(other.File))
+			at := theirs.pathIn(path.Dir(other.File))
 			overlaps := func(p string) bool { return api.PathWithin(p, at) || api.PathWithin(at, p) }
 			if (own.copied || theirs.copied) && (own.writes || theirs.writes) && slices.ContainsFunc(names, overlaps) {
 				return api.Errorf(api.CodeDataLoss, "job %q also mounts %s, but a relative path is only a copy, so the projects would not see each other's changes. To share the files, write the absolute path in both. To keep them apart, add -accept-loss %s once", other.Name, own.source, consent)

@@ -23,7 +23,7 @@ func ForVolumeMove(ctx context.Context, m *Monitor, cluster api.Cluster, move *a
 	for index := uint64(0); !move.Ended(); {
 		q := api.Query{Index: index, Wait: cleanupWait}
 		// A restored volume is only in place once the restore has ended.
-		working := move.Undecided() || (move.Backup != nil && move.Stage == api.MoveSwitched)
+		working := move.Cancelable() || (move.Backup != nil && move.Stage == api.MoveSwitched)
 		if working && index > 0 {
 			q.Wait = watchWait
 			// Print one line per 5% of progress, regardless of how long the copy takes.

@@ -49,7 +49,7 @@ func (t *Table) Dispatch(parent *api.Job, r *api.DispatchRequest, jobs Jobs, who
 	d.Child.Run.Queued = t.MustQueue(parent)
 	if r.Resources != (api.RunSize{}) {
 		d.Child.Tasks = slices.Clone(d.Child.Tasks)
-		d.Child.Tasks[0] = r.Resources.Of(d.Child.Tasks[0])
+		d.Child.Tasks[0] = r.Resources.ApplyTo(d.Child.Tasks[0])
 	}
 	return d, nil
 }

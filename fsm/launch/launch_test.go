@@ -262,11 +262,11 @@ func TestRandomLaunches(t *testing.T) {
 					t.Fatalf("%q: %v", key, err)
 				}
 			case 3:
-				if open := slices.Collect(w.table.In("resize", Active)); len(open) > 0 {
+				if open := slices.Collect(w.table.RunsInStage("resize", Active)); len(open) > 0 {
 					w.finish(rapid.SampledFrom(open).Draw(t, "ends"))
 				}
 			case 4:
-				for _, name := range slices.Collect(w.table.In("backup", Active)) {
+				for _, name := range slices.Collect(w.table.RunsInStage("backup", Active)) {
 					w.finish(name)
 				}
 			case 5:
@@ -300,7 +300,7 @@ func (w *world) check(t *rapid.T, overlap bool) {
 			t.Fatalf("children of %s: %v, after a restore %v, want %v", parent, got, anew, children[parent])
 		}
 		for _, stage := range []Stage{Active, Finished} {
-			a, b := slices.Collect(w.table.In(parent, stage)), slices.Collect(again.In(parent, stage))
+			a, b := slices.Collect(w.table.RunsInStage(parent, stage)), slices.Collect(again.RunsInStage(parent, stage))
 			if !slices.Equal(a, b) {
 				t.Fatalf("runs of %s in stage %d: %v, after a restore %v", parent, stage, a, b)
 			}
@@ -313,7 +313,7 @@ func (w *world) check(t *rapid.T, overlap bool) {
 			}
 		}
 	}
-	if open := slices.Collect(w.table.In("backup", Active)); !overlap && len(open) > 1 {
+	if open := slices.Collect(w.table.RunsInStage("backup", Active)); !overlap && len(open) > 1 {
 		t.Fatalf("%v overlap", open)
 	}
 }

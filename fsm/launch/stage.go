@@ -51,8 +51,8 @@ func (t *Table) runsFrom(first staged) iter.Seq[string] {
 	}
 }
 
-// In yields the parent's runs in a stage, oldest first. The table must not change meanwhile.
-func (t *Table) In(parent string, stage Stage) iter.Seq[string] {
+// RunsInStage yields the parent's runs in a stage, oldest first. The table must not change meanwhile.
+func (t *Table) RunsInStage(parent string, stage Stage) iter.Seq[string] {
 	return t.runsFrom(staged{child: child{parent: parent}, stage: stage})
 }
 
@@ -74,7 +74,7 @@ func (t *Table) LastFinish(parent string) (index uint64) {
 
 // First returns the parent's oldest run in a stage, or "".
 func (t *Table) First(parent string, stage Stage) string {
-	for name := range t.In(parent, stage) {
+	for name := range t.RunsInStage(parent, stage) {
 		return name
 	}
 	return ""
@@ -83,7 +83,7 @@ func (t *Table) First(parent string, stage Stage) string {
 // Count returns the number of the parent's runs in the given stages. It takes time in proportion to the result.
 func (t *Table) Count(parent string, stages ...Stage) (n int) {
 	for _, stage := range stages {
-		for range t.In(parent, stage) {
+		for range t.RunsInStage(parent, stage) {
 			n++
 		}
 	}
@@ -110,6 +110,6 @@ func (t *Table) Expired(name string, parent *api.Job) []string {
 	} else if p := parent.Parameterized; p != nil {
 		keep = cmp.Or(p.Keep, api.DefaultKeep)
 	}
-	finished := slices.Collect(t.In(name, Finished))
+	finished := slices.Collect(t.RunsInStage(name, Finished))
 	return finished[:max(0, len(finished)-keep)]
 }

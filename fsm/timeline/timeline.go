@@ -140,8 +140,8 @@ func (t *Table) grow(job string) {
 	t.counts.Set(n)
 }
 
-// Of returns the given job's rows, oldest first. The caller must not modify them.
-func (t *Table) Of(job string) []*model.TimelineEntry {
+// EntriesOfJob returns the given job's rows, oldest first. The caller must not modify them.
+func (t *Table) EntriesOfJob(job string) []*model.TimelineEntry {
 	var out []*model.TimelineEntry
 	t.rows.Ascend(row{job: job}, func(r row) bool {
 		if r.job == job {

@@ -21,7 +21,7 @@ func restarted(slot uint32, at time.Duration, why string) model.Event {
 
 func (t *Table) lines(job string) []string {
 	var out []string
-	for _, m := range t.Of(job) {
+	for _, m := range t.EntriesOfJob(job) {
 		out = append(out, wording.Event(m, model.NewIDText("c1"), func(id string) string { return id }).Text)
 	}
 	return out
@@ -54,8 +54,8 @@ func TestSimilarEventsShareARow(t *testing.T) {
 		t.Errorf("%q; the copy has %d rows", all, before.Len())
 	}
 	tab.Delete("web")
-	if tab.Len() != 0 || len(before.Of("web")) != 3 {
-		t.Errorf("%d rows are left, the copy has %d", tab.Len(), len(before.Of("web")))
+	if tab.Len() != 0 || len(before.EntriesOfJob("web")) != 3 {
+		t.Errorf("%d rows are left, the copy has %d", tab.Len(), len(before.EntriesOfJob("web")))
 	}
 }
 
@@ -130,9 +130,9 @@ func TestBounds(t *testing.T) {
 			return true
 		})
 		for _, job := range []string{"db", "web"} {
-			rows := tab.Of(job)
-			if len(rows) > MaxEntries || !slices.Equal(rows, again.Of(job)) {
-				t.Fatalf("%d rows of %s, %d again", len(rows), job, len(again.Of(job)))
+			rows := tab.EntriesOfJob(job)
+			if len(rows) > MaxEntries || !slices.Equal(rows, again.EntriesOfJob(job)) {
+				t.Fatalf("%d rows of %s, %d again", len(rows), job, len(again.EntriesOfJob(job)))
 			}
 			for i := 1; i < len(rows); i++ {
 				if rows[i].At < rows[i-1].At {

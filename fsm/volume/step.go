@@ -90,7 +90,7 @@ func (e Seen) apply(r *row) {
 	replaced := e.isReplaced(r)
 	conflicting := r.has(api.CopyConflicting, c.ID)
 	Unseen{e.Node.ID}.apply(r)
-	incoming := r.On(e.Node.ID, api.CopyIncoming)
+	incoming := r.CopyOnNode(e.Node.ID, api.CopyIncoming)
 	switch {
 	case replaced:
 		c.State = api.CopyReplaced
@@ -167,7 +167,7 @@ func (e Unseen) apply(r *row) {
 	if r.Found || r.Kind == api.VolumePerNode {
 		r.drop(e.Node, api.CopyCurrent, api.CopyMissing)
 	}
-	if c := r.On(e.Node, api.CopyCurrent); c != nil {
+	if c := r.CopyOnNode(e.Node, api.CopyCurrent); c != nil {
 		c.State = api.CopyMissing
 	}
 }
@@ -192,7 +192,7 @@ type Rejoined struct {
 }
 
 func (e Rejoined) apply(r *row) {
-	if c := r.On(e.Copy.NodeID, e.Copy.State); c != nil {
+	if c := r.CopyOnNode(e.Copy.NodeID, e.Copy.State); c != nil {
 		c.NodeID, c.NodeName = e.As.ID, e.As.Name
 	}
 }
@@ -243,7 +243,7 @@ type HandedOver struct{ Owner string }
 
 func (e HandedOver) apply(r *row) {
 	r.Owner = e.Owner
-	r.Found = r.Undecided() != nil
+	r.Found = r.ContestedCopy() != nil
 }
 
 // Purged sets api.Volume.LastUse.

@@ -75,7 +75,7 @@ func TestOrderOfReportsDecidesNothing(t *testing.T) {
 			t.Errorf("got %s", got)
 		}
 	}
-	if v := found(older, seen("n2", "x")); v.Undecided() == nil {
+	if v := found(older, seen("n2", "x")); v.ContestedCopy() == nil {
 		t.Errorf("one of two unrelated copies was chosen: %s", describe(*v))
 	}
 }

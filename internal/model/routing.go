@@ -47,7 +47,7 @@ func (r *AllocationRow) Standby() bool {
 	return r.Wanted() && r.Health == api.HealthHealthy && r.Routing == RoutingStandby
 }
 
-// Early reports whether the instance is not healthy yet, but can stand in while no other instance is.
-func (r *AllocationRow) Early() bool {
+// ServesEarly reports whether the instance is not healthy yet, but can stand in while no other instance is.
+func (r *AllocationRow) ServesEarly() bool {
 	return r.Wanted() && r.Health == api.HealthUnknown && r.Routing == RoutingEarly && !r.Disconnected
 }

@@ -101,8 +101,8 @@ func (c *connection) dial(t target) error {
 		return err
 	}
 	c.cleanups = append(c.cleanups, backend.Release)
-	c.onDone(backend.Doubted(), c.probeInstance)
-	c.onDone(backend.GivenUp(), c.reset)
+	c.onDone(backend.RemovedOrLost(), c.probeInstance)
+	c.onDone(backend.Abandoned(), c.reset)
 	c.onDone(revoked, c.reset)
 	return revoked.Err()
 }

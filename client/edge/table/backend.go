@@ -81,13 +81,13 @@ func (b *Backend) Release() {
 // its idle connections to the backend, because a stopping instance waits for them to close.
 func (b *Backend) Removed() context.Context { return b.removed.Context }
 
-// Doubted returns a context that is canceled when the backend is removed or lost. Its machine may then be dead.
-func (b *Backend) Doubted() context.Context {
+// RemovedOrLost returns a context that is canceled when the backend is removed or lost. Its machine may then be dead.
+func (b *Backend) RemovedOrLost() context.Context {
 	b.service.mu.Lock()
 	defer b.service.mu.Unlock()
 	return b.doubted.Context
 }
 
-// GivenUp returns a context that is canceled when a model.EndpointLostWriter is removed. No agent is there to stop the
-// instance, so the caller must end its connections.
-func (b *Backend) GivenUp() context.Context { return b.givenUp.Context }
+// Abandoned returns a context that is canceled when a model.EndpointLostWriter is removed. No agent is there to stop
+// the instance, so the caller must end its connections.
+func (b *Backend) Abandoned() context.Context { return b.givenUp.Context }

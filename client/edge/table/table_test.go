@@ -233,11 +233,11 @@ func TestLostInstanceIsTheLastResortOfTasks(t *testing.T) {
 	wantUsed(t, s, Request{})
 	wantUsed(t, setWeb(t, table, lost, model.Endpoint{ID: 2}), Request{Lost: true}, 2)
 	wantUsed(t, setWeb(t, table, lost), Request{Lost: true}, 1)
-	if b.Doubted().Err() == nil {
+	if b.RemovedOrLost().Err() == nil {
 		t.Error("connections would not notice a dead machine")
 	}
 	setWeb(t, table)
-	if b.GivenUp().Err() != nil {
+	if b.Abandoned().Err() != nil {
 		t.Error("the connections to an instance without data were cut")
 	}
 }

@@ -66,13 +66,14 @@ func (b *Block) Link(address netip.Addr) string {
 
 func (b *Block) links() string { return fmt.Sprintf("%s%d-*", linkPrefix, b.index()) }
 
-// own returns the rules that match what the block's containers and sandboxes send, and foreign matches the rest.
-func (b *Block) own() []rule {
-	return []rule{rule{}.in(b.Bridge()), rule{}.in(b.links()), rule{}.in(b.jobBridges())}
+// ownTraffic returns the rules that match what the block's containers and sandboxes send, and foreign matches the rest.
+func (b *Block) ownTraffic() []rule {
+	return []rule{rule{}.inInterface(b.Bridge()), rule{}.inInterface(b.links()), rule{}.inInterface(b.jobBridges())}
 }
 
 func (b *Block) foreign() rule {
-	return rule{}.in(b.Bridge()).negated().in(b.links()).negated().in(b.jobBridges()).negated()
+	return rule{}.inInterface(b.Bridge()).negated().inInterface(b.links()).negated().
+		inInterface(b.jobBridges()).negated()
 }
 
 // index returns the block's position in its range. It is unique on the machine, even among different ranges.

@@ -103,15 +103,15 @@ func (b *Block) chains(r Redirect) []chain {
 		hooked("masqueraded", filter, nftables.ChainHookPostrouting, masqueradePriority+1,
 			append(b.reservedSourceRules(&expr.Verdict{Kind: expr.VerdictDrop}),
 				// The route to a sandbox ends with it, and its packets must not take the default route.
-				all.to(b.Prefix()).out(ownInterfaces).negated().out("lo").negated().drop())),
+				all.to(b.Prefix()).outInterface(ownInterfaces).negated().outInterface("lo").negated().drop())),
 	}
 }
 
 // reservedSourceRules apply an action to a container's new connections from the ports of SSH, the edge and the agents.
 // Masquerading keeps the source port, so the container would get what its peer sends to that port of the machine.
 func (b *Block) reservedSourceRules(action expr.Any) (rules []rule) {
-	for _, own := range b.own() {
-		leaving := rule{}.state(expr.CtStateBitNEW).and(own...).out(ownInterfaces).negated()
+	for _, own := range b.ownTraffic() {
+		leaving := rule{}.state(expr.CtStateBitNEW).and(own...).outInterface(ownInterfaces).negated()
 		tcp, udp := leaving.protocol(unix.IPPROTO_TCP), leaving.protocol(unix.IPPROTO_UDP)
 		rules = append(rules,
 			tcp.fromPorts(22, 22).and(action),
@@ -164,8 +164,8 @@ func (b *Block) isolateRules() []rule {
 		sets, gateway := v.memberSets(nil), v.prefix(only(b.DNS()))
 		rules = append(rules,
 			// The edge knows a caller by its address. Forging an IPv6 address takes no capability, unlike a MAC.
-			all.in(b.jobBridges()).negated().from(v.prefix(b.Prefix())).negated().drop(),
-			all.in(b.jobBridges()).listed(sets.jobAddresses).negated().drop(),
+			all.inInterface(b.jobBridges()).negated().from(v.prefix(b.Prefix())).negated().drop(),
+			all.inInterface(b.jobBridges()).listed(sets.jobAddresses).negated().drop(),
 			all.from(gateway).drop(),
 			ethernet.listed(sets.containers).listed(sets.macs).negated().drop(),
 
@@ -195,20 +195,20 @@ func (b *Block) guardRules(lan netip.Addr) []rule {
 	var all rule
 	nodes, foreign := b.network.Nodes(), b.foreign()
 	rules := []rule{
-		all.in("lo").accept(),
-		all.in(ownInterfaces).admitted().accept(),
-		all.from(nodes).in(tunnels).negated().drop(),
+		all.inInterface("lo").accept(),
+		all.inInterface(ownInterfaces).admitted().accept(),
+		all.from(nodes).inInterface(tunnels).negated().drop(),
 		foreign.from(b.Prefix()).drop(),
 		foreign.from(IPv6Prefix(b.Prefix())).drop(),
 		all.natReply().accept(),
 		all.to(loopback()).drop(),                  // Before version 28, Docker forwards these to its published ports.
 		all.from(nodes).to(nodes).negated().drop(), // Other nodes must not use this one as a router.
-		all.to(nodes).in(tunnels).negated().drop(),
+		all.to(nodes).inInterface(tunnels).negated().drop(),
 		foreign.to(b.Prefix()).drop(),
 		foreign.to(IPv6Prefix(b.Prefix())).drop(),
-		all.in(tunnels).and(checkRecipient()...),
+		all.inInterface(tunnels).and(checkRecipient()...),
 		all.to(nodes).listed(ip4.memberSets(nil).programPorts).admit(),
-		all.in(tunnels).accept(),
+		all.inInterface(tunnels).accept(),
 	}
 	for _, network := range api.PrivateNetworks() {
 		if lan.Is4() && network.Addr().Is4() {
@@ -225,12 +225,12 @@ func (b *Block) guardRules(lan netip.Addr) []rule {
 
 func privatePortRules(lan netip.Addr) []rule {
 	var all rule
-	rules := []rule{all.in(ownInterfaces).goTo(answerChain)}
+	rules := []rule{all.inInterface(ownInterfaces).goTo(answerChain)}
 	if !lan.IsValid() {
 		return append(rules, all.drop())
 	}
 	for _, bridge := range []string{"docker*", "podman*", "br-*"} {
-		rules = append(rules, all.in(bridge).toInterface().negated().drop())
+		rules = append(rules, all.inInterface(bridge).toInterface().negated().drop())
 	}
 	// The source matters too, because clouds translate a machine's public address to its private one.
 	for _, network := range api.PrivateNetworks() {
@@ -244,33 +244,33 @@ func privatePortRules(lan netip.Addr) []rule {
 // transitRules cover the packets that can only be judged by where they would leave the machine.
 func (b *Block) transitRules(r Redirect) []rule {
 	var all rule
-	rules := []rule{all.in(ownInterfaces).clampMSS(), all.out(ownInterfaces).clampMSS()}
+	rules := []rule{all.inInterface(ownInterfaces).clampMSS(), all.outInterface(ownInterfaces).clampMSS()}
 	rules = append(rules, all.listed(withinJobNetwork(nil)).admit())
 	rules = append(rules, b.internalRules()...)
 	if r.NoRouter6 {
 		rules = append(rules, noRouter6Rules()...)
 	}
 	for name := range strings.FieldsSeq(r.NoRouter) {
-		rules = append(rules, all.in(name).out(linkPrefix+"*").negated().drop())
+		rules = append(rules, all.inInterface(name).outInterface(linkPrefix+"*").negated().drop())
 	}
 	// Docker admits its containers' packets to the machine's firewall. For sandboxes and IPv6, that happens here.
 	return append(rules,
-		all.in(b.links()).translated().admit(),
-		all.out(b.links()).translated().admit(),
-		all.out(b.links()).natReply().admit(),
-		all.version(ip6).out(b.Bridge()).natReply().admit(),
+		all.inInterface(b.links()).translated().admit(),
+		all.outInterface(b.links()).translated().admit(),
+		all.outInterface(b.links()).natReply().admit(),
+		all.version(ip6).outInterface(b.Bridge()).natReply().admit(),
 		all.translated().accept(),
-		all.out(b.jobBridges()).natReply().admit(),
-		all.out(b.jobBridges()).drop(),
+		all.outInterface(b.jobBridges()).natReply().admit(),
+		all.outInterface(b.jobBridges()).drop(),
 		all.to(b.network.Services()).drop(),
 		all.to(IPv6Prefix(b.network.Services())).drop(),
 		neighborDiscovery().accept(),
 		b.foreign().accept(),
-		all.out(ownInterfaces).drop(), // broadcast and multicast
-		all.out("docker*").goTo(refuseChain),
-		all.out("podman*").goTo(refuseChain),
-		all.version(ip4).in(b.Bridge()).accept(),
-		all.version(ip4).in(b.jobBridges()).accept(),
+		all.outInterface(ownInterfaces).drop(), // broadcast and multicast
+		all.outInterface("docker*").goTo(refuseChain),
+		all.outInterface("podman*").goTo(refuseChain),
+		all.version(ip4).inInterface(b.Bridge()).accept(),
+		all.version(ip4).inInterface(b.jobBridges()).accept(),
 		all.and(&expr.Verdict{Kind: expr.VerdictJump, Chain: bridgesChain}),
 		all.admit(),
 	)
@@ -291,7 +291,7 @@ func bridgeRules() []rule {
 	var rules []rule
 	for _, l := range links {
 		if open[l.Attrs().Index] {
-			rules = append(rules, rule{}.out(l.Attrs().Name).admit())
+			rules = append(rules, rule{}.outInterface(l.Attrs().Name).admit())
 		}
 	}
 	return append(rules, closed.goTo(refuseChain))

@@ -64,11 +64,11 @@ func endIPv6Forwarding() error {
 // noRouter6Rules drop the IPv6 packets that the machine wouldn't forward without Cube. Those that only cross a bridge
 // come through the same hook.
 func noRouter6Rules() (rules []rule) {
-	others := rule{}.version(ip6).in(ownInterfaces).negated().out(ownInterfaces).negated()
+	others := rule{}.version(ip6).inInterface(ownInterfaces).negated().outInterface(ownInterfaces).negated()
 	links, _ := netlink.LinkList() // The next renewal tries again.
 	for _, l := range links {
 		if name := l.Attrs().Name; l.Type() == "bridge" && !strings.HasPrefix(name, interfacePrefix) {
-			rules = append(rules, rule{}.version(ip6).in(name).out(name).accept())
+			rules = append(rules, rule{}.version(ip6).inInterface(name).outInterface(name).accept())
 		}
 	}
 	return append(rules, others.drop())

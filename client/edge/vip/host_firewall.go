@@ -125,9 +125,9 @@ func openNFTables(forwarded bool) error {
 
 // addAdmitted puts Cube's rules where openIPTables would.
 func addAdmitted(conn *nftables.Conn, c *nftables.Chain, rules []*nftables.Rule) {
-	matches, position := []rule{rule{}.in(ownInterfaces)}, 0
+	matches, position := []rule{rule{}.inInterface(ownInterfaces)}, 0
 	if *c.Hooknum == *nftables.ChainHookForward {
-		matches = append(matches, rule{}.out(ownInterfaces))
+		matches = append(matches, rule{}.outInterface(ownInterfaces))
 		position = slices.IndexFunc(rules, refusesEverything)
 	}
 	for _, match := range matches {

@@ -46,7 +46,7 @@ func (s memberSets) addJobAddress(a driver.JobAddress, m driver.Member) {
 func (b *Block) internalRules() (rules []rule) {
 	for _, v := range []ipVersion{ip4, ip6} {
 		rules = append(rules,
-			rule{}.in(b.jobBridges()).listed(v.memberSets(nil).internal).reply().negated().goTo(answerChain))
+			rule{}.inInterface(b.jobBridges()).listed(v.memberSets(nil).internal).reply().negated().goTo(answerChain))
 	}
 	return rules
 }

@@ -119,7 +119,7 @@ func (b *Block) createTables(chains []chain, r Redirect, members []driver.Member
 	conn.AddTable(b.table())
 	for _, table := range next.tables() {
 		for _, s := range append(setsOf(nil), refusalSets()...) {
-			if err := conn.AddSet(s.in(table), nil); err != nil {
+			if err := conn.AddSet(s.inTable(table), nil); err != nil {
 				return err
 			}
 		}
@@ -184,9 +184,9 @@ func (b *Block) commit(r Redirect, members []driver.Member) error {
 	conn := b.updates
 	for _, s := range setsOf(members) {
 		for _, table := range b.tables() {
-			conn.FlushSet(s.in(table))
+			conn.FlushSet(s.inTable(table))
 			for elements := range slices.Chunk(s.elements, elementsPerMessage) {
-				if err := conn.SetAddElements(s.in(table), elements); err != nil {
+				if err := conn.SetAddElements(s.inTable(table), elements); err != nil {
 					return err
 				}
 			}

@@ -52,7 +52,7 @@ func (b *Block) publishRules() []rule {
 func (b *Block) masqueradeRules() []rule {
 	var all rule
 	asGateway := func(from netip.Prefix) rule {
-		return all.out(b.links()).from(from).and(&expr.Immediate{Register: 1, Data: b.DNS().AsSlice()},
+		return all.outInterface(b.links()).from(from).and(&expr.Immediate{Register: 1, Data: b.DNS().AsSlice()},
 			&expr.NAT{Type: expr.NATTypeSourceNAT, Family: uint32(ip4), RegAddrMin: 1})
 	}
 	return []rule{
@@ -60,7 +60,8 @@ func (b *Block) masqueradeRules() []rule {
 		asGateway(b.Prefix()),
 		all.listed(ip4.memberSets(nil).sandboxes).and(&expr.Masq{}),
 		// Docker only masquerades IPv6 since version 27, and only the addresses that it has assigned.
-		all.from(IPv6Prefix(b.Prefix())).out(b.Bridge()).negated().to(IPv6Prefix(b.network.Prefix())).negated().
+		all.from(IPv6Prefix(b.Prefix())).outInterface(b.Bridge()).negated().
+			to(IPv6Prefix(b.network.Prefix())).negated().
 			and(&expr.Masq{}),
 	}
 }

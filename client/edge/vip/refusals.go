@@ -39,7 +39,7 @@ func (b *Block) TakeRefusals() (list []Refusal, err error) {
 
 func takeRefusals(conn *nftables.Conn, table *nftables.Table) (list []Refusal, err error) {
 	for _, s := range refusalSets() {
-		refused := s.in(table)
+		refused := s.inTable(table)
 		elements, err := new(nftables.Conn).GetSetElements(refused)
 		if err != nil {
 			return nil, fmt.Errorf("failed to read nftables set %s: %w", refused.Name, err)

@@ -63,11 +63,11 @@ func (r rule) fromPorts(first, last uint16) rule {
 	return r.between(sourcePortField().load(1), portBytes(first), portBytes(last))
 }
 
-// in matches the incoming interface, and out the outgoing one. The name may end in a wildcard.
-func (r rule) in(name string) rule {
+// inInterface matches the incoming interface, and outInterface the outgoing one. The name may end in a wildcard.
+func (r rule) inInterface(name string) rule {
 	return r.equals(meta(expr.MetaKeyIIFNAME), interfaceName(name)...)
 }
-func (r rule) out(name string) rule {
+func (r rule) outInterface(name string) rule {
 	return r.equals(meta(expr.MetaKeyOIFNAME), interfaceName(name)...)
 }
 

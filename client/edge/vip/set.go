@@ -113,7 +113,7 @@ func (s *set) loadKey() rule {
 	return r
 }
 
-func (s *set) in(table *nftables.Table) *nftables.Set {
+func (s *set) inTable(table *nftables.Table) *nftables.Set {
 	var kinds []nftables.SetDatatype
 	for _, f := range s.key {
 		kinds = append(kinds, f.kind)

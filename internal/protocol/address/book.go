@@ -137,9 +137,9 @@ func (b *Book) SeenAt(sources []netip.Addr) {
 	})
 }
 
-// Doubt announces the source address again, for a server that the others no longer seem to reach. If the external
-// address still works, it returns with the next connection to it.
-func (b *Book) Doubt() {
+// AnnounceSource announces the source address again, for a server that the others no longer seem to reach. If the
+// external address still works, it returns with the next connection to it.
+func (b *Book) AnnounceSource() {
 	b.update(func(r *Record) {
 		if r.Reached && r.Source != r.External && r.accepts(r.Source) {
 			*r = Record{Own: r.Own, External: r.Source, Source: r.Source, Former: r.External}

@@ -30,7 +30,7 @@ func TestBookLearns(t *testing.T) {
 			t.Fatalf("after %s, a chosen or public address gave way to %s", step.what, got)
 		}
 	}
-	b.Doubt()
+	b.AnnounceSource()
 	if b.External() != "192.0.2.4" || b.Record().Former != Of("192.0.2.3") {
 		t.Errorf("in doubt: %+v", b.Record())
 	}

@@ -305,7 +305,7 @@ func (o *operator) readFile(a *app, j *api.Job) {
 
 func (o *operator) hasSettled(a *app, status *api.JobStatus) bool {
 	moves, _, err := o.Up().ListVolumeMoves(o.t.Context(), api.Query{})
-	if err != nil || slices.ContainsFunc(moves, (*api.VolumeMove).Undecided) ||
+	if err != nil || slices.ContainsFunc(moves, (*api.VolumeMove).Cancelable) ||
 		(status.Deployment != nil && status.Deployment.Status.Active()) {
 		return false
 	}

@@ -82,13 +82,13 @@ func sentence(s string) string {
 	return strings.TrimSuffix(s, ".") + "."
 }
 
-// Of returns the schema for a value of type t that isn't nil, as encoded by encoding/json. Ask for all responses before
-// the first request: a struct that is in both gets a second schema, whose name ends in "Input".
-func (g *Generator) Of(t reflect.Type, d Direction) Object {
+// Schema returns the schema for a value of type t that isn't nil, as encoded by encoding/json. Ask for all responses
+// before the first request: a struct that is in both gets a second schema, whose name ends in "Input".
+func (g *Generator) Schema(t reflect.Type, d Direction) Object {
 	kind := t.Kind()
 	switch {
 	case kind == reflect.Pointer:
-		return g.Of(t.Elem(), d)
+		return g.Schema(t.Elem(), d)
 	case t == reflect.TypeFor[time.Time]():
 		return Object{"type": "string", "format": "date-time"}
 	case t == reflect.TypeFor[json.RawMessage]():
@@ -100,7 +100,7 @@ func (g *Generator) Of(t reflect.Type, d Direction) Object {
 	case kind == reflect.Slice && t.Elem() == reflect.TypeFor[byte]():
 		return Object{"type": "string", "contentEncoding": "base64"}
 	case kind == reflect.Slice, kind == reflect.Array:
-		return Object{"type": "array", "items": g.Of(t.Elem(), d)}
+		return Object{"type": "array", "items": g.Schema(t.Elem(), d)}
 	case kind == reflect.Map:
 		return g.mapOf(t, d)
 	case kind == reflect.Struct && t.Name() == "":
@@ -128,13 +128,13 @@ func scalar(v reflect.Value) Object {
 }
 
 func (g *Generator) mapOf(t reflect.Type, d Direction) Object {
-	values := g.Of(t.Elem(), d)
+	values := g.Schema(t.Elem(), d)
 	if t.Elem().Kind() == reflect.Slice {
 		values = orNull(values)
 	}
 	schema := Object{"type": "object", "additionalProperties": values}
 	if g.constants(t.Key()) != nil {
-		schema["propertyNames"] = g.Of(t.Key(), d)
+		schema["propertyNames"] = g.Schema(t.Key(), d)
 	}
 	return schema
 }
@@ -278,10 +278,10 @@ func (g *Generator) Enum(f Field) Object {
 		return g.enum(f.Type, f.owner.PkgPath(), constants)
 	}
 	if g.constants(f.Type) != nil {
-		return g.Of(f.Type, Response)
+		return g.Schema(f.Type, Response)
 	}
 	if f.Type.Kind() == reflect.Slice && g.constants(f.Type.Elem()) != nil {
-		return g.Of(f.Type, Response)
+		return g.Schema(f.Type, Response)
 	}
 	return nil
 }
@@ -321,9 +321,9 @@ func (g *Generator) values(f Field, d Direction) Object {
 	typeHasNil := kind == reflect.Pointer || kind == reflect.Slice || kind == reflect.Map
 	switch {
 	case canBeNil && typeHasNil:
-		return orNull(g.Of(f.Type, d))
+		return orNull(g.Schema(f.Type, d))
 	case enum == nil:
-		return g.Of(f.Type, d)
+		return g.Schema(f.Type, d)
 	case canBeEmpty && kind == reflect.String:
 		return Object{"anyOf": []Object{enum, {"type": "string", "const": ""}}}
 	default:

@@ -38,7 +38,7 @@ func TestMissingComments(t *testing.T) {
 		Used             *int64
 	}
 	g := NewGenerator("../../..")
-	g.Of(reflect.TypeFor[cache](), Response)
+	g.Schema(reflect.TypeFor[cache](), Response)
 	want := `apischema.cache needs a doc comment
 apischema.cache.MaxSize needs a unit in its comment
 apischema.cache.Used needs a unit in its comment`

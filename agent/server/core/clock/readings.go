@@ -27,7 +27,7 @@ func (r *readings) bounds() (earliest, latest time.Time) {
 }
 
 // decided reports whether more readings could make no difference.
-func (r *readings) decided() bool { return r.enough() && near(r.bounds()) }
+func (r *readings) decided() bool { return r.enough() && withinReadError(r.bounds()) }
 
 // correct returns t, unless a majority says that it is earlier or later than that. It prefers this machine's clock if
 // that is close, because reading it involves no network delay. There must be enough readings.
@@ -39,7 +39,7 @@ func (r *readings) correct(t time.Time) time.Time {
 	case t.After(latest):
 		t = latest
 	}
-	if near(t, r.own) {
+	if withinReadError(t, r.own) {
 		return r.own
 	}
 	return t
@@ -56,5 +56,5 @@ func (r *readings) initial(lastEntry time.Time) time.Time {
 	return r.correct(lastEntry)
 }
 
-// near reports whether two times differ by no more than the error of reading them over the network.
-func near(a, b time.Time) bool { return a.Sub(b).Abs() <= readTimeout/2 }
+// withinReadError reports whether two times differ by no more than the error of reading them over the network.
+func withinReadError(a, b time.Time) bool { return a.Sub(b).Abs() <= readTimeout/2 }

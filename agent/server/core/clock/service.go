@@ -132,7 +132,7 @@ func (s *Service) copyTime(ctx context.Context, leader string, jumped func()) (o
 	if c == nil || !c.Leading {
 		return false
 	}
-	if own := s.wallClock(at); near(own, c.Cluster) {
+	if own := s.wallClock(at); withinReadError(own, c.Cluster) {
 		c.Cluster = own
 	}
 	s.replica.SetTime(c.Cluster, at)

@@ -96,7 +96,7 @@ func leavesRotation(snapshot *fsm.Snapshot, node string, statuses []model.Alloca
 		}
 		state, listed := row.EndpointState()
 		inRotation := listed && state != model.EndpointUnhealthy
-		return inRotation || row.Early()
+		return inRotation || row.ServesEarly()
 	})
 }
 

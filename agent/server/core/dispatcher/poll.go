@@ -241,7 +241,7 @@ func hadVolumes(s *fsm.Snapshot, row *model.AllocationRow) (names []string) {
 	}
 	reported := func(b api.VolumeBinding) bool { return b.State != api.CopyPending }
 	for _, v := range t.Volumes {
-		if v.Creates() && slices.ContainsFunc(s.VolumeBindingsOn(row.Node, v.Source), reported) {
+		if v.CreatesIfMissing() && slices.ContainsFunc(s.VolumeBindingsOn(row.Node, v.Source), reported) {
 			names = append(names, v.Source)
 		}
 	}

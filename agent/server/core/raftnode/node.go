@@ -183,7 +183,7 @@ func (n *Node) AwaitFailure(ctx context.Context) error {
 // the cluster's. The channel is closed when that may have changed.
 func (n *Node) Stalled() (bool, <-chan struct{}) {
 	changed := n.stalls.changed.Wait()
-	return n.stalls.any(), changed
+	return n.stalls.active(), changed
 }
 
 // Leadership returns a channel that receives true when this server gains leadership and false when it steps down.

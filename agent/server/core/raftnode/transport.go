@@ -93,7 +93,7 @@ func (t *guardedTransport) AppendEntries(id raft.ServerID, target raft.ServerAdd
 
 func (t *guardedTransport) appendEntries(id raft.ServerID, address raft.ServerAddress,
 	args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	if t.stalls.any() {
+	if t.stalls.active() {
 		return errors.New("this server's disk is unresponsive")
 	}
 	return retryStale(func() error { return t.NetworkTransport.AppendEntries(id, targetOf(id, address), args, resp) })

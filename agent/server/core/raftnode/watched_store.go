@@ -29,7 +29,7 @@ type stalls struct {
 	changed signal.Broadcast
 }
 
-func (s *stalls) any() bool { return s.writes.Load() > 0 || s.noRoom.Load() }
+func (s *stalls) active() bool { return s.writes.Load() > 0 || s.noRoom.Load() }
 
 func (s *stalls) setNoRoom(full bool) {
 	if s.noRoom.Swap(full) != full {

@@ -22,16 +22,16 @@ func TestHangingWriteIsReported(t *testing.T) {
 			disk: newDiskSpace(t.TempDir(), hclog.NewNullLogger())}
 		stop := w.watch("a write")
 		time.Sleep(writeTimeout - time.Millisecond)
-		if w.stalls.any() {
+		if w.stalls.active() {
 			t.Error("the write is overdue too early")
 		}
 		time.Sleep((fatalTimeouts - 1) * writeTimeout)
-		if !w.stalls.any() {
+		if !w.stalls.active() {
 			t.Error("the write is not overdue")
 		}
 		stop()
 		time.Sleep(writeTimeout)
-		if len(hung) > 0 || w.stalls.any() {
+		if len(hung) > 0 || w.stalls.active() {
 			t.Error("a slow write was reported as hanging")
 		}
 		w.watch("a write")

@@ -93,7 +93,7 @@ func (d *Directory) Report(r *rpc.SessionReport, now time.Time) *rpc.SessionAnsw
 	}
 	*s = serverReports{boot: r.Boot, seq: r.Seq, lastReport: now}
 	for _, n := range r.Up {
-		changed = d.up(r.Server, n) || changed
+		changed = d.markConnected(r.Server, n) || changed
 	}
 	for _, n := range r.Down {
 		d.down(r.Server, n.Node, n.Incarnation, true, now)
@@ -147,7 +147,7 @@ func (d *Directory) replace(r *rpc.SessionReport, observed bool, now time.Time) 
 	return len(gone) > 0
 }
 
-func (d *Directory) up(server string, n rpc.NodeSession) (changed bool) {
+func (d *Directory) markConnected(server string, n rpc.NodeSession) (changed bool) {
 	c := d.nodes[n.Node]
 	if c == nil {
 		c = new(nodeContact)

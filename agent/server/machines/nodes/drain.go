@@ -104,7 +104,7 @@ func DueDrains(s *fsm.Snapshot, now time.Time) (due []string, deadline time.Time
 // leavingVolumes returns the volumes that are being copied off n. The drain also waits for these copies to finish.
 func leavingVolumes(s *fsm.Snapshot, n *api.Node) (out []*api.VolumeMove) {
 	for _, m := range s.VolumeMoves() {
-		if m.From == n.ID && m.Undecided() {
+		if m.From == n.ID && m.Cancelable() {
 			out = append(out, m)
 		}
 	}

@@ -120,7 +120,7 @@ func serviceInstances(snapshot *fsm.Snapshot, v *api.ServiceView, rows []model.A
 		state, listed := rows[i].EndpointState()
 		out[i] = api.ServiceInstance{Allocation: a, InUse: listed && state == inUse,
 			Canary: snapshot.IsCanary(&rows[i])}
-		if rows[i].Early() && v.Counts.Healthy+v.Counts.Disconnected == 0 {
+		if rows[i].ServesEarly() && v.Counts.Healthy+v.Counts.Disconnected == 0 {
 			out[i].InUse = true
 		}
 		if rows[i].Standby() {

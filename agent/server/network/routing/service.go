@@ -115,7 +115,7 @@ func (c *Cache) instanceOf(row *model.AllocationRow) (_ instance, listed bool) {
 		return instance{}, false
 	}
 	e := instance{id: row.ID, version: row.Version, slot: row.Slot, state: state, location: locationOf(node),
-		address: address.WithZone(""), early: row.Early()}
+		address: address.WithZone(""), early: row.ServesEarly()}
 	if node.Network.Address.IsValid() { // A node with a tunnel starts nothing without its rules.
 		return e, true
 	}

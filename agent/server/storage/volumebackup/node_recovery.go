@@ -203,7 +203,7 @@ func (r *nodeRecovery) restoreStep(step api.RecoveryStep, m *manifest) api.Recov
 	step.Until = m.Time
 	for _, move := range r.state.VolumeMoves() {
 		ofVolume := move.Volume.Name == step.Volume && move.From == r.plan.NodeID
-		restoring := move.Backup != nil && move.Undecided()
+		restoring := move.Backup != nil && move.Cancelable()
 		if ofVolume && restoring {
 			step.Move = move
 			step.To, step.ToName = move.To, move.ToName

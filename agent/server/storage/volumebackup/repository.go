@@ -56,7 +56,7 @@ func (r repository) files(ctx context.Context, folder string) (names []string, _
 	return names, err
 }
 
-func (r repository) gone(ctx context.Context) (bool, error) {
+func (r repository) isMissing(ctx context.Context) (bool, error) {
 	if _, err := r.Size(ctx, path.Join(r.folder(), "config")); !errors.Is(err, fs.ErrNotExist) {
 		return false, err
 	}

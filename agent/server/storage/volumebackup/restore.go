@@ -41,7 +41,7 @@ func (s *Service) RestoreVolume(ctx context.Context, name string, r api.VolumeRe
 	s.dispatcher.AwaitNodes(ctx, func(*api.Node) bool { return true })
 	state := s.replica.Snapshot()
 	m = forPresentOwner(state, m)
-	if move := latestRestore(state, m); move != nil && move.Undecided() {
+	if move := latestRestore(state, m); move != nil && move.Cancelable() {
 		sameRequest := move.Backup.NoUndo == r.NoUndo && (api.VolumeLocation{Node: r.To}).Matches(move.To, move.ToName)
 		if sameRequest {
 			return view.FilterMove(api.PermissionsFrom(ctx), move), nil

@@ -177,7 +177,7 @@ func (r *run) sync(ctx context.Context, namespace string) error {
 	if foldersKnown && path.Dir(r.status.Repository) != folder {
 		r.status.VolumeBackupResults = fsm.VolumeBackupResults{} // Another namespace has taken over a host volume.
 	}
-	last, known := r.last(), r.status.LastID
+	last, known := r.latestBackup(), r.status.LastID
 	switch {
 	case last.Damaged:
 		r.damaged("the repository has failed a check, or has a damaged or forged manifest")
@@ -192,8 +192,8 @@ func (r *run) sync(ctx context.Context, namespace string) error {
 	return nil
 }
 
-// last returns the latest backup of the volume's present data, or an empty manifest.
-func (r *run) last() *manifest {
+// latestBackup returns the latest backup of the volume's present data, or an empty manifest.
+func (r *run) latestBackup() *manifest {
 	for _, m := range r.backups {
 		if m.hasPresentData(r.volume) || m.ID == r.volume.RestoredFrom {
 			return m
@@ -251,7 +251,7 @@ func (r *run) check(ctx context.Context, repo repository, subset string) error {
 	if !isDamage(err) {
 		return err
 	}
-	if repo.holds(r.last()) {
+	if repo.holds(r.latestBackup()) {
 		r.damaged(err.Error())
 	}
 	// Another cluster's repository also looks damaged while that cluster prunes it.
@@ -264,7 +264,7 @@ func (r *run) check(ctx context.Context, repo repository, subset string) error {
 // readBack reads the next part of the repository that has the latest backup.
 func (r *run) readBack(ctx context.Context) error {
 	part := r.status.PartsRead%readBackParts + 1
-	err := r.check(ctx, r.last().repository, fmt.Sprintf("%d/%d", part, readBackParts))
+	err := r.check(ctx, r.latestBackup().repository, fmt.Sprintf("%d/%d", part, readBackParts))
 	if err == nil {
 		err = r.checkLog(ctx, r.currentArchive(), part, readBackParts)
 	}
@@ -283,7 +283,7 @@ func (r *run) verify(ctx context.Context, repo repository) error {
 	if err := r.check(ctx, repo, "1/1"); err != nil {
 		return err
 	}
-	if repo.holds(r.last()) {
+	if repo.holds(r.latestBackup()) {
 		r.status.ReadBack = r.now()
 		r.status.Damage = ""
 	}

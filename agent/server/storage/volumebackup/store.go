@@ -138,7 +138,7 @@ func (s store) list(ctx context.Context, folder string, selects func(namespace, 
 
 // add reads a repository's manifests, unless the operator has deleted the repository.
 func (l *listing) add(ctx context.Context, r repository, files []backup.File) error {
-	if gone, err := r.gone(ctx); gone || err != nil {
+	if gone, err := r.isMissing(ctx); gone || err != nil {
 		return err
 	}
 	damaged := slices.ContainsFunc(files, func(f backup.File) bool { return f.Name == r.record(damageFile) })

@@ -34,7 +34,7 @@ func (c *catalog) create(ctx context.Context, n *api.Node, o api.VolumeOrder, la
 	if slices.Contains(n.MovingVolumes, o.Name) {
 		return nil, api.Errorf(api.CodeConflict, "volume %s is being moved to or from node %s", o.Name, n.Name)
 	}
-	if v := c.snapshot().OwnVolume(o.Name); v.Home() != nil && v.On(n.ID, api.CopyCurrent) == nil {
+	if v := c.snapshot().OwnVolume(o.Name); v.Home() != nil && v.CopyOnNode(n.ID, api.CopyCurrent) == nil {
 		return nil, api.Errorf(api.CodeConflict, "volume %s already exists, on node %s: see 'cube volume status %[1]s'", o.Name, v.Home().NodeName)
 	}
 	if n.SharedDirectory(o.Name) != nil {

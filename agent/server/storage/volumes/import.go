@@ -77,7 +77,7 @@ func (s *Service) planImport(snapshot *fsm.Snapshot, asked api.NodeVolume, at ap
 	name := asked.Name
 	asked.Label = snapshot.OwnLabel(name, asked.Label)
 	for _, m := range snapshot.VolumeMoves() {
-		if m.Volume.Name == name && m.Undecided() {
+		if m.Volume.Name == name && m.Cancelable() {
 			return nil, api.Errorf(api.CodeConflict, "volume %[1]s is already being moved, restored or imported. To stop that, run 'cube volume move -cancel %[1]s'", name)
 		}
 	}
@@ -176,7 +176,7 @@ func (s *Service) UploadVolume(ctx context.Context, move string, archive io.Read
 	}
 	p, snapshot := api.PermissionsFrom(ctx), s.replica.Snapshot()
 	m := snapshot.VolumeMove(move)
-	awaitsFiles := m != nil && m.IsImport() && m.Undecided()
+	awaitsFiles := m != nil && m.IsImport() && m.Cancelable()
 	if !awaitsFiles || m.By != w.Who {
 		return api.Errorf(api.CodeNotFound, "you have no import %.40q that waits for its files", move)
 	}

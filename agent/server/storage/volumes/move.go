@@ -32,7 +32,7 @@ func (s *Service) MoveVolume(ctx context.Context, name string, r api.VolumeMoveR
 	if err != nil {
 		return nil, err
 	}
-	if m := lockingMove(snapshot, to.ID, name); m != nil && m.Undecided() {
+	if m := lockingMove(snapshot, to.ID, name); m != nil && m.Cancelable() {
 		sameNodes := m.To == to.ID && (api.VolumeLocation{Node: r.From}).Matches(m.From, m.FromName)
 		if m.Backup == nil && sameNodes && view.SeesVolume(p, &m.Volume) {
 			return view.FilterMove(p, m), nil
@@ -125,7 +125,7 @@ func (s *Service) CancelVolumeMove(ctx context.Context, name string, from api.Vo
 		return nil, err
 	}
 	found := slices.DeleteFunc(view.VisibleMoves(p, s.replica.Snapshot().VolumeMoves()), func(m *api.VolumeMove) bool {
-		return m.Volume.Name != name || !m.Undecided() || !from.Matches(m.From, m.FromName)
+		return m.Volume.Name != name || !m.Cancelable() || !from.Matches(m.From, m.FromName)
 	})
 	switch {
 	case len(found) == 0:

@@ -89,7 +89,7 @@ func (v *moveLoop) drive(ctx context.Context, id string) {
 		}
 		temporary := api.CodeOf(err) != api.CodeConflict && api.CodeOf(err) != api.CodeNotFound
 		giveUp := !temporary || failures >= copyAttempts
-		if m.Undecided() && giveUp {
+		if m.Cancelable() && giveUp {
 			v.advance(m, fsm.AdvanceVolumeMove{Stage: api.MoveReverting, Failure: reason.FromText(err.Error())})
 		}
 	}
@@ -201,7 +201,7 @@ func (v *moveLoop) watch(ctx context.Context, m *api.VolumeMove) (_ context.Cont
 		for signal.Pause(ctx, copyInterval) {
 			s := v.Machine.Snapshot()
 			now := s.VolumeMove(m.ID)
-			undecided := now != nil && now.Undecided()
+			undecided := now != nil && now.Cancelable()
 			if !undecided || lostNode(s, m) != "" {
 				return
 			}

@@ -142,7 +142,7 @@ func (v namer) needsNoWriter(source string) bool {
 func checkSingleWriters(j *api.Job) error {
 	first := map[string]string{} // task by volume
 	for t, r := range j.WrittenVolumes() {
-		if !r.Creates() {
+		if !r.CreatesIfMissing() {
 			continue
 		}
 		o := first[r.Source]
@@ -407,13 +407,13 @@ func ToCreate(s *fsm.Snapshot, jobs ...*api.Job) (out []api.NewVolume) {
 
 func (v namer) isNew(r api.VolumeRequest) bool {
 	if r.Kind == api.VolumePerNode {
-		return r.Creates() && !v.exists(r.Source)
+		return r.CreatesIfMissing() && !v.exists(r.Source)
 	}
-	return r.Creates() && new(v.state.OwnVolume(r.Source)).Home() == nil
+	return r.CreatesIfMissing() && new(v.state.OwnVolume(r.Source)).Home() == nil
 }
 
-// Namesakes tells a new job about the volumes that other jobs have under the sources of its new ones.
-func Namesakes(s *fsm.Snapshot, j *api.Job) (notices []api.Problem) {
+// SameNameNotices tells a new job about the volumes that other jobs have under the sources of its new ones.
+func SameNameNotices(s *fsm.Snapshot, j *api.Job) (notices []api.Problem) {
 	if s.Job(j.Name) != nil {
 		return nil
 	}

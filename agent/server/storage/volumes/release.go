@@ -78,7 +78,7 @@ func (c *catalog) renew(ctx context.Context, v *api.VolumeView) error {
 		return nil
 	}
 	row := c.snapshot().VolumeAt(v.NodeID, v.Name)
-	if row.On(v.NodeID, api.CopyCurrent) != nil {
+	if row.CopyOnNode(v.NodeID, api.CopyCurrent) != nil {
 		return nil
 	}
 	worker, err := c.worker(v.NodeID)

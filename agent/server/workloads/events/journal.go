@@ -78,7 +78,7 @@ func (j *journal) Restored(index uint64) {
 
 func (j *journal) push(e *model.Event) {
 	for j.n > 0 && (j.n == j.limits.events || j.bytes+eventBytes(e) > j.limits.bytes) {
-		oldest := j.at(0)
+		oldest := j.nthOldest(0)
 		j.evictedIndex = oldest.Index
 		j.bytes -= eventBytes(oldest)
 		*oldest = model.Event{}
@@ -89,19 +89,19 @@ func (j *journal) push(e *model.Event) {
 		const minCapacity = 64
 		bigger := make([]model.Event, min(max(minCapacity, 2*j.n), j.limits.events))
 		for i := range j.n {
-			bigger[i] = *j.at(i)
+			bigger[i] = *j.nthOldest(i)
 		}
 		j.ring, j.first = bigger, 0
 	}
-	*j.at(j.n) = *e
+	*j.nthOldest(j.n) = *e
 	j.n++
 	j.bytes += eventBytes(e)
 }
 
 func eventBytes(e *model.Event) int { return eventSize + len(e.Detail) + len(e.By) }
 
-// at returns the i-th oldest event.
-func (j *journal) at(i int) *model.Event { return &j.ring[(j.first+i)%len(j.ring)] }
+// nthOldest returns the i-th oldest event.
+func (j *journal) nthOldest(i int) *model.Event { return &j.ring[(j.first+i)%len(j.ring)] }
 
 // read returns the matching events after the given index, along with the last index it scanned. Events from the same
 // log entry are always returned together.
@@ -113,9 +113,9 @@ func (j *journal) read(after uint64, match func(*model.Event) bool) (out []model
 			"events up to index %d are no longer available. Resume after that index or fetch the current state",
 			j.evictedIndex)
 	}
-	begin := sort.Search(j.n, func(i int) bool { return j.at(i).Index > after })
+	begin := sort.Search(j.n, func(i int) bool { return j.nthOldest(i).Index > after })
 	for i := begin; i < j.n; i++ {
-		e := j.at(i)
+		e := j.nthOldest(i)
 		limitReached := len(out) >= eventBatch || i-begin >= eventScan
 		if limitReached && e.Index != upTo {
 			return out, upTo, nil
@@ -140,10 +140,10 @@ func (j *journal) tailIndex(n int, match func(*model.Event) bool) uint64 {
 		return j.latest
 	}
 	for i := j.n - 1; i >= 0; i-- {
-		if match(j.at(i)) {
+		if match(j.nthOldest(i)) {
 			n--
 			if n == 0 {
-				return max(j.evictedIndex, j.at(i).Index-1)
+				return max(j.evictedIndex, j.nthOldest(i).Index-1)
 			}
 		}
 	}

@@ -246,7 +246,7 @@ func TestEventsArriveOnce(t *testing.T) {
 		}
 		sum := 0
 		for i := range j.n {
-			sum += eventBytes(j.at(i))
+			sum += eventBytes(j.nthOldest(i))
 		}
 		if sum != j.bytes || j.n > j.limits.events || len(j.ring) > j.limits.events {
 			t.Fatalf("%d events: the counter says %d bytes, but they take %d", j.n, j.bytes, sum)

@@ -56,7 +56,7 @@ func (j *journal) evictedTail(n int, after uint64, match func(*model.Event) bool
 		return out
 	}
 	for i := 0; i < j.n && n > 0; i++ {
-		if e := j.at(i); e.Index > after && match(e) {
+		if e := j.nthOldest(i); e.Index > after && match(e) {
 			n--
 		}
 	}

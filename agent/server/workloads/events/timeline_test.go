@@ -20,7 +20,7 @@ func TestCausesComeFirst(t *testing.T) {
 				Slot: uint32(n / len(steps))}})
 			var types []model.EventType
 			var times []int64
-			for _, e := range causesFirst(table.Of("web")) {
+			for _, e := range causesFirst(table.EntriesOfJob("web")) {
 				types = append(types, e.Type)
 				times = append(times, e.At)
 			}

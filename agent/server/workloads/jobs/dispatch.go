@@ -59,7 +59,7 @@ func (s *Service) resolveChoices(snapshot *fsm.Snapshot, name string, r *api.Dis
 func checkChoices(snapshot *fsm.Snapshot, j *api.Job, r *api.DispatchRequest) error {
 	quota, n := snapshot.Quota(j.RootNamespace()).Quota, snapshot.Node(r.Node)
 	for _, t := range j.Tasks {
-		size := r.Resources.Of(t).Reserved()
+		size := r.Resources.ApplyTo(t).Reserved()
 		allowed := api.Resources{CPU: *cmp.Or(quota.CPU, &size.CPU), Memory: *cmp.Or(quota.Memory, &size.Memory),
 			Disk: size.Disk}
 		if what, wanted, limit := size.Shortfall(allowed); what != "" && r.Resources != (api.RunSize{}) {
@@ -112,7 +112,7 @@ func offers(snapshot *fsm.Snapshot, j *api.Job, o scheduler.Options) *api.Offers
 	// A dispatch returns before its run is placed. The caller must not be offered the same room again meanwhile.
 	quota, awaited := snapshot.Quota(j.RootNamespace()), map[string]api.Resources{}
 	for _, stage := range []launch.Stage{launch.Queued, launch.Active} {
-		for name := range snapshot.Launches().In(j.Name, stage) {
+		for name := range snapshot.Launches().RunsInStage(j.Name, stage) {
 			out.Runs = max(0, out.Runs-1)
 			if placed, _, _ := snapshot.CurrentHealth(name); placed > 0 {
 				continue

@@ -108,8 +108,8 @@ func (s *Service) revertWarnings(ctx context.Context, plan *fsm.RevertPlan) (fou
 		}
 		found = slices.Concat(found,
 			wording.LostRestrictions(j.Current, j.Target),
-			wording.DataUnderEarlierCode(j.Current, j.Target),
-			wording.StartsOver(j.Current, j.Target),
+			wording.RevertWarnings(j.Current, j.Target),
+			wording.StartOverWarnings(j.Current, j.Target),
 			s.volumes.SeedsNotReverted(ctx, j.Current, j.Target))
 	}
 	return found

@@ -22,13 +22,13 @@ func warnings(before *fsm.Snapshot, jobs []*api.Job, pins images.TagPins) []api.
 		found = append(found, slices.Concat(
 			wording.LostRestrictions(current, j),
 			wording.ScaleWarnings(current, j),
-			wording.StartsOver(current, j),
+			wording.StartOverWarnings(current, j),
 			wording.LabelWarnings(current, j),
 			wording.MovedPasswords(current, j),
 			envFileWarnings(current, j),
 			lostSecretFiles(current, j),
 			outdatedSecrets(before, j),
-			volumes.Namesakes(before, j),
+			volumes.SameNameNotices(before, j),
 			volumes.OtherWriters(before, j),
 		)...)
 	}
