@@ -103,7 +103,8 @@ func (c *Command) parse(g *GeneralFlags, args []string) ([]string, error) {
 		return nil, err
 	}
 	for i, a := range positional {
-		if a == "" && (i < 2 || !takesCommand) {
+		commandArgument := takesCommand && i >= 2
+		if a == "" && !commandArgument {
 			return nil, errors.New("arguments must not be empty")
 		}
 	}

@@ -94,13 +94,14 @@ func PredictJobs(m *Meta) complete.Predictor {
 			if prefixed || namespace != selected {
 				name = namespace + ":" + name
 			}
-			switch {
-			case !strings.HasPrefix(name, a.Last):
-			case prefixed && m.Getenv("COMP_TYPE") != "":
+			if !strings.HasPrefix(name, a.Last) {
+				continue
+			}
+			if prefixed && m.Getenv("COMP_TYPE") != "" {
 				// Bash only replaces the text after the colon, but the completion library would discard a match that
 				// contains only that part.
 				fmt.Fprintln(m.Stdout, api.ShortName(name))
-			default:
+			} else {
 				names = append(names, name)
 			}
 		}

@@ -70,11 +70,13 @@ func ReplaceFile(path string, contents []byte) error {
 // SaveFile writes body to path via a temporary file, so that path never contains a partial snapshot. It only replaces
 // regular files, since the rename could otherwise clobber special files such as /dev/null.
 func SaveFile(path string, body io.Reader) (int64, error) {
-	switch info, err := os.Stat(path); {
-	case err == nil && info.IsDir():
-		return 0, errIsDirectory
-	case err == nil && !info.Mode().IsRegular():
-		return 0, errors.New("not a regular file. Use - for standard output")
+	if info, err := os.Stat(path); err == nil {
+		if info.IsDir() {
+			return 0, errIsDirectory
+		}
+		if !info.Mode().IsRegular() {
+			return 0, errors.New("not a regular file. Use - for standard output")
+		}
 	}
 	// Snapshots contain secrets, so keep the new file's mode 0600.
 	var n int64

@@ -125,7 +125,10 @@ func findLogin(logins []SavedLogin, match func(SavedLogin) bool) *SavedLogin {
 func LoginForAddress(logins []SavedLogin, address string) *SavedLogin {
 	return findLogin(logins, func(l SavedLogin) bool {
 		c, err := rest.NewTokenClient(address, rest.Credential{Secret: l.Token, Pin: l.Pin})
-		return address != "" && err == nil && l.Address == c.Address()
+		if err != nil {
+			return false
+		}
+		return address != "" && l.Address == c.Address()
 	})
 }
 

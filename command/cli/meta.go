@@ -64,7 +64,10 @@ func NewMeta(stdin io.Reader, stdout, stderr io.Writer) *Meta {
 
 func terminalSize(w io.Writer) (columns, rows int, ok bool) {
 	f, isFile := w.(*os.File)
-	if !isFile || !term.IsTerminal(int(f.Fd())) || enableEscapes(f) != nil {
+	if !isFile || !term.IsTerminal(int(f.Fd())) {
+		return 0, 0, false
+	}
+	if err := enableEscapes(f); err != nil {
 		return 0, 0, false
 	}
 	columns, rows, err := term.GetSize(int(f.Fd()))

@@ -22,8 +22,10 @@ func (m *Meta) HasDisplay() bool {
 	if m.Getenv("SSH_CONNECTION") != "" {
 		return false
 	}
-	return runtime.GOOS == "darwin" || runtime.GOOS == "windows" ||
-		m.Getenv("DISPLAY") != "" || m.Getenv("WAYLAND_DISPLAY") != ""
+	if runtime.GOOS == "darwin" || runtime.GOOS == "windows" {
+		return true
+	}
+	return m.Getenv("DISPLAY") != "" || m.Getenv("WAYLAND_DISPLAY") != ""
 }
 
 // RemoteBrowserHint says how to open the web UI from a machine that has no browser.
@@ -108,8 +110,13 @@ func ConnectionOwner(client, server string) string {
 	table, _ := os.ReadFile("/proc/net/tcp") // If the connection table can't be read, no connection is trusted.
 	for line := range strings.Lines(string(table)) {
 		f := strings.Fields(line)
-		if len(f) > 7 && f[1] == procAddress(client) && f[2] == procAddress(server) && f[3] == established {
-			return f[7]
+		if len(f) < 8 {
+			continue
+		}
+		local, remote, state, uid := f[1], f[2], f[3], f[7]
+		sameConnection := local == procAddress(client) && remote == procAddress(server)
+		if sameConnection && state == established {
+			return uid
 		}
 	}
 	return ""

@@ -27,14 +27,15 @@ func PromptSecret(terminal *os.File, out io.Writer, prompt string) ([]byte, erro
 	in := bufio.NewReaderSize(terminal, api.MaxSecretSize)
 	for len(line) <= api.MaxSecretSize {
 		r, _, err := in.ReadRune()
+		endOfLine := r == '\r' || r == '\n'
 		switch {
 		case err != nil:
 			return nil, err
 		case r == ctrlC || r == ctrlD:
 			return nil, context.Canceled
-		case (r == '\r' || r == '\n') && in.Buffered() > 1:
+		case endOfLine && in.Buffered() > 1:
 			return nil, errors.New("the prompt accepts only one line. Pass longer values on standard input")
-		case r == '\r' || r == '\n':
+		case endOfLine:
 			return []byte(string(line)), nil
 		case r == backspace || r == '\b':
 			line = line[:max(0, len(line)-1)]

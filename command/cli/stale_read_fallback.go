@@ -11,7 +11,10 @@ import (
 func Query[T any](ctx context.Context, s *Session, r *ReadFlags,
 	f func(context.Context, api.Query) (T, api.ReadMeta, error)) (T, error) {
 	v, meta, err := f(ctx, api.Query{Stale: r.Stale})
-	if LeaderUnavailable(err) && !r.Stale {
+	if r.Stale {
+		return v, err
+	}
+	if LeaderUnavailable(err) {
 		if old, _, again := f(ctx, api.Query{Stale: true}); again == nil {
 			why := "the cluster has no leader"
 			if api.CodeOf(err) == api.CodeUnavailable {
@@ -21,7 +24,7 @@ func Query[T any](ctx context.Context, s *Session, r *ReadFlags,
 			return old, nil
 		}
 	}
-	if err == nil && meta.Stale && !r.Stale {
+	if err == nil && meta.Stale {
 		fmt.Fprintln(s.Stderr, "Warning: the response was not confirmed by the leader. The data may be out of date")
 	}
 	return v, err

@@ -15,7 +15,10 @@ const (
 
 // styleFor enables colors on terminals that support them, unless the user has disabled them (https://no-color.org).
 func (m *Meta) styleFor(noColor bool) Style {
-	return Style{Colors: m.IsTerminal() && !noColor && m.Getenv("NO_COLOR") == "" && m.Getenv("TERM") != "dumb"}
+	if !m.IsTerminal() || noColor {
+		return Style{}
+	}
+	return Style{Colors: m.Getenv("NO_COLOR") == "" && m.Getenv("TERM") != "dumb"}
 }
 
 // Paint wraps text in a color such as Red, if colors are on.

@@ -102,8 +102,10 @@ func (t *Table) fit(width int) (columns, widths []int) {
 	for ; total > width; total-- {
 		widest := -1
 		for _, i := range columns {
-			if widths[i] > minColumn && (widest < 0 || widths[i] > widths[widest]) &&
-				!slices.Contains(t.NoTruncate, t.Header[i]) {
+			if widths[i] <= minColumn || slices.Contains(t.NoTruncate, t.Header[i]) {
+				continue
+			}
+			if widest < 0 || widths[i] > widths[widest] {
 				widest = i
 			}
 		}

@@ -15,13 +15,16 @@ func (s *Session) PrintWarnings(warnings []api.Problem) {
 	}
 }
 
-// WarnIfUnknown says that a part of the screen is missing because of err, so that the gap doesn't pass for "none". It
-// says nothing about a part that the user may not see.
+// WarnIfUnknown warns that a part of the output is missing because of err. Otherwise, the user could take the gap for
+// "none". It prints nothing if the user is not allowed to see that part.
 func (s *Session) WarnIfUnknown(what string, err error) {
+	if err == nil {
+		return
+	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = errors.New("the servers did not answer in time")
 	}
-	if err != nil && api.CodeOf(err) != api.CodeForbidden && !errors.Is(err, context.Canceled) {
+	if api.CodeOf(err) != api.CodeForbidden && !errors.Is(err, context.Canceled) {
 		fmt.Fprintf(s.Stderr, "Warning: failed to read %s: %s\n", what, Printable(err.Error()))
 	}
 }
