@@ -132,8 +132,9 @@ func addSchedule(b *cli.Block, status *api.JobStatus) {
 		started = l.Children[0].SubmittedAt
 	}
 	due := j.Launched
+	skipped := due != nil && due.Note != ""
 	switch {
-	case due != nil && due.Note != "" && due.Time.After(started):
+	case skipped && due.Time.After(started):
 		b.Add("Last run", "%s, not started: %s", j.Periodic.Local(due.Time), wording.Reason(due.Note))
 	case !started.IsZero():
 		b.Add("Last run", "%s", j.Periodic.Local(started))

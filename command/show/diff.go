@@ -64,7 +64,10 @@ func printFieldDiff(s *cli.Session, f api.FieldDiff, indent string) {
 func lineDiff(f api.FieldDiff) string {
 	before, beforeOK := unquote(f.Old)
 	after, afterOK := unquote(f.New)
-	if !beforeOK || !afterOK || (!hasSeveralLines(before) && !hasSeveralLines(after)) {
+	if !beforeOK || !afterOK {
+		return ""
+	}
+	if !hasSeveralLines(before) && !hasSeveralLines(after) {
 		return ""
 	}
 	diff, err := udiff.ToUnified("", "", before, udiff.Lines(before, after), udiff.DefaultContextLines)

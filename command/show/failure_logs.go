@@ -67,10 +67,12 @@ func failingInSlot(slot []*api.Allocation, now time.Time) *api.Allocation {
 		return cmp.Compare(b.JobVersion, a.JobVersion)
 	})
 	for i, a := range slot {
-		switch {
-		case (i == 0 || a.Phase == api.PhaseFailed) && a.Failing(now) && logmerge.MayHaveLogs(a, a.Part):
+		newestOrFailed := i == 0 || a.Phase == api.PhaseFailed
+		if newestOrFailed && a.Failing(now) && logmerge.MayHaveLogs(a, a.Part) {
 			return a
-		case a.Phase == api.PhaseComplete || (a.Phase == api.PhaseRunning && a.Health == api.HealthHealthy):
+		}
+		healthy := a.Phase == api.PhaseRunning && a.Health == api.HealthHealthy
+		if healthy || a.Phase == api.PhaseComplete {
 			return nil
 		}
 	}

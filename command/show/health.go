@@ -17,13 +17,19 @@ func awaitsHealth(t *api.Task) bool {
 
 // HasHealthColumn reports whether a table of the task's instances needs a column for their health.
 func HasHealthColumn(t *api.Task, instances []*api.Allocation) bool {
-	return t != nil && (len(t.Checks) > 0 ||
-		slices.ContainsFunc(instances, func(a *api.Allocation) bool { return wording.FailsDefaultCheck(t, a) }))
+	if t == nil {
+		return false
+	}
+	failsDefaultCheck := func(a *api.Allocation) bool { return wording.FailsDefaultCheck(t, a) }
+	return len(t.Checks) > 0 || slices.ContainsFunc(instances, failsDefaultCheck)
 }
 
 // HealthNote explains why a running instance is not healthy yet. It returns "" if there is nothing to wait for.
 func HealthNote(t *api.Task, a *api.Allocation) string {
-	if a.Phase != api.PhaseRunning || t == nil || (!awaitsHealth(t) && !wording.FailsDefaultCheck(t, a)) {
+	if a.Phase != api.PhaseRunning || t == nil {
+		return ""
+	}
+	if !awaitsHealth(t) && !wording.FailsDefaultCheck(t, a) {
 		return ""
 	}
 	note := ""

@@ -34,8 +34,9 @@ func Instances(s *cli.Session, f cli.Format, allocs []*api.Allocation, withHealt
 	var notes []string
 	var current *api.Allocation
 	for _, a := range allocs {
-		name, head := a.Name, current == nil || a.SlotKey() != current.SlotKey()
-		if head {
+		name := a.Name
+		firstInSlot := current == nil || a.SlotKey() != current.SlotKey()
+		if firstInSlot {
 			current = a
 		} else {
 			name = ` \_ ` + name
@@ -49,7 +50,8 @@ func Instances(s *cli.Session, f cli.Format, allocs []*api.Allocation, withHealt
 			row = append(row, devices(f, a))
 		}
 		t.Add(row...)
-		if note := a.Note(); note != "" && (head || a.JobVersion > current.JobVersion) {
+		currentOrNewer := firstInSlot || a.JobVersion > current.JobVersion
+		if note := a.Note(); note != "" && currentOrNewer {
 			notes = append(notes, cli.Printable(a.Name+": "+note))
 		}
 	}
@@ -74,8 +76,9 @@ func CurrentInstances(status *api.JobStatus) (shown []*api.Allocation, hidden in
 	seen := map[api.SlotKey]int{}
 	for _, a := range status.Allocations {
 		task := status.Job.Task(a.Task)
-		current := task != nil && a.Slot < status.Job.Slots(task)
-		if a.Phase.Terminal() && (!current || seen[a.SlotKey()] > 1) {
+		slotRemoved := task == nil || a.Slot >= status.Job.Slots(task)
+		outdated := slotRemoved || seen[a.SlotKey()] > 1
+		if a.Phase.Terminal() && outdated {
 			hidden++
 			continue
 		}

@@ -18,9 +18,13 @@ func AddAddresses(b *cli.Block, status *api.JobStatus) {
 	for _, v := range status.Services {
 		host := api.ServiceHost(status.Job.Namespace(), strings.TrimSuffix(v.Name, "."+api.Zone))
 		for i, p := range v.Ports {
-			same := func(o api.ServicePort) bool { return o.At == p.At && o.UDP == p.UDP }
-			closed := status.Job.AutoVolumes && p.Allow != nil && len(p.Allow) == 0
-			if p.At != 0 && !closed && !slices.ContainsFunc(v.Ports[:i], same) {
+			allowsNobody := p.Allow != nil && len(p.Allow) == 0
+			closed := status.Job.AutoVolumes && allowsNobody
+			if p.At == 0 || closed {
+				continue
+			}
+			samePort := func(o api.ServicePort) bool { return o.At == p.At && o.UDP == p.UDP }
+			if !slices.ContainsFunc(v.Ports[:i], samePort) {
 				b.Add("Internal", "%s:%s", host, ServicePortNumber(p))
 			}
 		}
@@ -37,8 +41,11 @@ func AddAddresses(b *cli.Block, status *api.JobStatus) {
 	if slices.ContainsFunc(status.Routes, func(v *api.RouteView) bool { return v.Problem != "" }) {
 		return
 	}
-	if r := status.Routes; len(r) > 0 && len(r[0].Edges) > 0 && r[0].Edges[0].Local {
-		b.Add("Edge", "%s", wording.LocalEdge(r[0].Edges[0].Name))
+	if len(status.Routes) == 0 {
+		return
+	}
+	if edges := status.Routes[0].Edges; len(edges) > 0 && edges[0].Local {
+		b.Add("Edge", "%s", wording.LocalEdge(edges[0].Name))
 	}
 }
 

@@ -30,7 +30,8 @@ func RunningOf(j *api.JobSummary) string {
 	if j.Unconfirmed > 0 {
 		return fmt.Sprintf("%d/%d (%d unconfirmed)", running, j.Desired, j.Unconfirmed)
 	}
-	if j.Counts.Complete > 0 && (j.Type == api.JobService || j.Counts.Queued > 0) {
+	showsComplete := j.Type == api.JobService || j.Counts.Queued > 0
+	if showsComplete && j.Counts.Complete > 0 {
 		return fmt.Sprintf("%d/%d (%d complete)", running, j.Desired, j.Counts.Complete)
 	}
 	return fmt.Sprintf("%d/%d", running, j.Desired)
@@ -59,7 +60,11 @@ func WithoutEarlierRuns(jobs []*api.JobSummary) []*api.JobSummary {
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(jobs), func(j *api.JobSummary) bool {
+		if j.Parent == "" {
+			return false
+		}
 		idle := j.Stopped || j.Status == api.JobQueued || j.Status == api.JobComplete || j.Status == api.JobFailed
-		return j.Parent != "" && idle && (j.OneOff || j.CreateIndex < latest[j.Parent])
+		latestRun := !j.OneOff && j.CreateIndex >= latest[j.Parent]
+		return idle && !latestRun
 	})
 }

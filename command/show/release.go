@@ -14,8 +14,10 @@ import (
 // logs.
 func FailedReleases(status *api.JobStatus, version uint64) (out []*api.Allocation) {
 	for _, r := range status.Releases {
-		if a := r.Allocation; r.Version == version && r.Status == api.OneOffFailed && a != nil &&
-			logmerge.MayHaveLogs(a, "") {
+		if r.Version != version || r.Status != api.OneOffFailed {
+			continue
+		}
+		if a := r.Allocation; a != nil && logmerge.MayHaveLogs(a, "") {
 			named := *a
 			named.Name = "the release step of " + r.Task
 			out = append(out, &named)
@@ -60,8 +62,8 @@ func LatestRelease(ctx context.Context, cluster api.Cluster, job, task string) (
 	return "", api.Errorf(api.CodeNotFound, "job %q has no release step", job)
 }
 
-// UnplacedRelease says why no node can run a release step. It returns "" if there is no such problem. Waiting for the
-// instance to give up its volume is none.
+// UnplacedRelease says why no node can run a release step. It returns "" if there is no such problem, or if the step
+// only waits for a volume that is in use.
 func UnplacedRelease(r *api.ReleaseStatus) string {
 	inUse := func(f api.FilterCount) bool { return f.Kind == api.FilterFreeVolume || f.Kind == api.FilterWriteLock }
 	if len(r.Explanations) == 0 || slices.ContainsFunc(r.Explanations[0].Filters, inUse) {

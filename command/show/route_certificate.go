@@ -12,10 +12,12 @@ import (
 
 // CertificateSummary describes how long a route's certificate is valid.
 func CertificateSummary(f cli.Format, c *api.CertificateStatus) string {
-	switch {
-	case c == nil:
+	if c == nil {
 		return ""
-	case c.NotAfter.IsZero() && (!c.Since.IsZero() || c.Code == reason.Ordering.Code()):
+	}
+	ordering := !c.Since.IsZero() || c.Code == reason.Ordering.Code()
+	switch {
+	case c.NotAfter.IsZero() && ordering:
 		return "pending"
 	case c.NotAfter.IsZero():
 		return "none"
@@ -70,15 +72,8 @@ func HTTPSProblems(f cli.Format, v *api.RouteView) (problems []string) {
 	if c == nil || plainLocalhost(v) {
 		return nil
 	}
-	switch waiting := cli.Duration(f.Now.Sub(c.Since)); {
-	case c.Message == "":
-	case c.Since.IsZero():
-		problems = append(problems, c.Message)
-	case c.NextAttempt.IsZero():
-		problems = append(problems, fmt.Sprintf("%s (pending for %s)", c.Message, waiting))
-	default:
-		problems = append(problems, fmt.Sprintf("%s (pending for %s, next attempt in %s)", c.Message, waiting,
-			cli.Duration(c.NextAttempt.Sub(f.Now))))
+	if c.Message != "" {
+		problems = append(problems, certificateProblem(f, c))
 	}
 	for _, e := range v.Edges {
 		if e.Denied && e.Status != api.EdgeDown {
@@ -104,4 +99,17 @@ func httpsNote(c *api.CertificateStatus) string {
 		return ""
 	}
 	return "HTTPS: " + c.Message
+}
+
+// certificateProblem returns the certificate's message, with the wait so far and the next attempt if they are known.
+func certificateProblem(f cli.Format, c *api.CertificateStatus) string {
+	if c.Since.IsZero() {
+		return c.Message
+	}
+	waiting := cli.Duration(f.Now.Sub(c.Since))
+	if c.NextAttempt.IsZero() {
+		return fmt.Sprintf("%s (pending for %s)", c.Message, waiting)
+	}
+	return fmt.Sprintf("%s (pending for %s, next attempt in %s)", c.Message, waiting,
+		cli.Duration(c.NextAttempt.Sub(f.Now)))
 }

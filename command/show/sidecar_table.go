@@ -17,7 +17,8 @@ func Parts(s *cli.Session, f cli.Format, parts []api.PartStatus) {
 	t.ColorColumn(2, s.Style.State)
 	for _, p := range parts {
 		status, exit := p.Phase.String(), ""
-		if p.StartedAt.IsZero() && p.Phase == api.PhasePending && p.Restarts == 0 {
+		neverTried := p.StartedAt.IsZero() && p.Restarts == 0
+		if p.Phase == api.PhasePending && neverTried {
 			status = "waiting" // an earlier hook hasn't finished yet
 		}
 		if p.ExitCode != nil {

@@ -68,7 +68,9 @@ func (u Usage) CPU(a *api.Allocation) string {
 // Memory formats an instance's used and reserved memory, such as "88/256 MiB". If the instance is known to have no
 // limit, it leaves out the reservation, which would look like one.
 func (u Usage) Memory(a *api.Allocation) string {
-	if i := u.ByAlloc[a.ID]; i != nil && !a.Phase.Terminal() && u.unlimited(a) {
+	i := u.ByAlloc[a.ID]
+	measured := i != nil && !a.Phase.Terminal()
+	if measured && u.unlimited(a) {
 		return api.FormatMiB(i.Memory)
 	}
 	return u.share(a, api.FormatMiB(a.Resources.Memory), func(i *api.InstanceUsage) string {
