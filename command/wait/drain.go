@@ -57,8 +57,10 @@ func ForDrain(ctx context.Context, s *cli.Session, cluster api.Cluster, node *ap
 // drainAdvice says what to do about a drain that is stuck. It returns "" if there is nothing to say.
 func drainAdvice(ctx context.Context, cluster api.Cluster, node *api.Node, status *api.DrainStatus) string {
 	moving := slices.ContainsFunc(status.Left, func(i api.DrainingInstance) bool { return !i.Stuck })
+	allStuck := len(status.Left) > 0 && !moving
+	onlyInstancesLeft := len(status.Volumes)+len(status.Records) == 0
 	switch {
-	case status.Drain.Reboot && len(status.Left) > 0 && !moving && len(status.Volumes)+len(status.Records) == 0:
+	case status.Drain.Reboot && allStuck && onlyInstancesLeft:
 		return "If these instances may be down until the machine is back, you can reboot it now. That ends the drain"
 	case !status.Drain.Reboot && waitsForVolume(ctx, cluster, node, status):
 		return "If the machine will be back soon, press Ctrl-C and run: cube node drain -reboot " +

@@ -112,12 +112,17 @@ func (m *Monitor) wait(ctx context.Context, conditions map[string]condition, obs
 		if decided {
 			return result{outcomes: outcomes}
 		}
-		// A deployment may have used up the timeout long ago, so an outage gets one of its own.
-		if !m.timeout.Explicit && (len(reached) > before || (offline && !wasOffline && haveDeadlines(outcomes))) {
+		progressed := len(reached) > before
+		wentOffline := offline && !wasOffline
+		ownDeadlines := haveDeadlines(outcomes)
+		// A deployment may have used up the timeout long ago, so the timeout starts again when an outage begins.
+		restartTimeout := progressed || (wentOffline && ownDeadlines)
+		if restartTimeout && !m.timeout.Explicit {
 			timeout.Reset(m.timeout.Duration)
 			late = false
 		}
-		if late && (m.timeout.Explicit || offline || !haveDeadlines(outcomes)) {
+		timeoutApplies := m.timeout.Explicit || offline || !ownDeadlines
+		if late && timeoutApplies {
 			return m.timeOut(conditions)
 		}
 	}

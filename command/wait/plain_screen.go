@@ -42,14 +42,15 @@ func (p *plainScreen) show(lines []instanceLine) {
 		if known && old.line == l {
 			continue
 		}
-		same := known && old.line.id == l.id && old.line.phase == l.phase && old.line.restarts == l.restarts &&
-			old.line.done == l.done
-		// The note of a running instance says why a check fails. No later update may come that would print it.
-		if same && l.phase != "running" && now.Sub(old.at) < noteInterval {
+		onlyNoteChanged := known && old.line.sameState(l)
+		// Never skip the note of a running instance. It says why a check fails, and there may be no later update.
+		rateLimited := onlyNoteChanged && l.phase != "running"
+		if rateLimited && now.Sub(old.at) < noteInterval {
 			continue
 		}
 		p.last[l.name] = printedLine{l, now}
-		if l.id == "" && (!known || l.phase == notPlaced || l.phase == api.JobQueued) {
+		awaitsInstance := !known || l.phase == notPlaced || l.phase == api.JobQueued
+		if l.id == "" && awaitsInstance {
 			continue // The slot waits for its next instance. If none comes, the outcome says why.
 		}
 		text := l.name

@@ -93,7 +93,7 @@ func (c *runCondition) check(now time.Time) outcome {
 		return metOutcome("job %q version %d: %d of %[3]d instances running or complete", c.name, c.version, r.Desired)
 	}
 	o := c.outcome(r.State, r.Summary)
-	// A dispatched job is better dispatched again, so that it gets its parent's corrections.
+	// Don't suggest restarting a dispatched job. Only a new dispatch picks up a fix to its parent.
 	if c.status.Summary.Status == api.JobFailed && !c.dispatched {
 		o.reasons = append(o.reasons, RerunHint(c.hintName))
 	}
@@ -153,15 +153,26 @@ func (c *runCondition) ready(now time.Time) outcome {
 // outlastsTimeout reports whether only an explicit -timeout ends the wait. A deployment and a release step have their
 // own deadlines, and a batch job takes as long as it takes.
 func (c *runCondition) outlastsTimeout() bool {
-	counts := &c.status.Summary.Counts
-	return c.deploying() || c.wasHeld || (c.status.Job.IsArray() && c.status.Summary.Status != api.JobPending) ||
-		(c.awaitsBatch && c.status.Job.Type.Completes() &&
-			counts.Pending+counts.Preparing+counts.Running+counts.Unknown > 0)
+	if c.deploying() || c.wasHeld {
+		return true
+	}
+	job, summary := c.status.Job, &c.status.Summary
+	if job.IsArray() && summary.Status != api.JobPending {
+		return true
+	}
+	awaitsCompletion := c.awaitsBatch && job.Type.Completes()
+	active := summary.Counts.Pending + summary.Counts.Preparing + summary.Counts.Running + summary.Counts.Unknown
+	return awaitsCompletion && active > 0
+}
+
+// atAwaitedVersion reports whether the job has been read, and has the version that the command waits for.
+func (c *runCondition) atAwaitedVersion() bool {
+	return c.status != nil && c.status.Job.Version == c.version
 }
 
 // current returns the readiness of the awaited version. It is empty if the job has another one.
 func (c *runCondition) current() api.Readiness {
-	if c.status == nil || c.status.Job.Version != c.version {
+	if !c.atAwaitedVersion() {
 		return api.Readiness{}
 	}
 	return c.status.Readiness
@@ -177,9 +188,15 @@ func RerunHint(hintName string) string { return "To run it again: cube task rest
 // abandoned returns the new instances that crashed and were later stopped when their deployment failed.
 func (c *runCondition) abandoned() []*api.Allocation {
 	return slices.DeleteFunc(api.OnePerSlot(c.status.Allocations, c.version), func(a *api.Allocation) bool {
-		return a.JobVersion != c.version || a.Desired != api.DesiredStop || a.Phase == api.PhaseFailed ||
-			a.Replaces == "" || a.Restarts == 0 || !logmerge.MayHaveLogs(a, a.Part)
+		return !c.isAbandoned(a)
 	})
+}
+
+func (c *runCondition) isAbandoned(a *api.Allocation) bool {
+	newInstance := a.JobVersion == c.version && a.Replaces != ""
+	stopped := a.Desired == api.DesiredStop && a.Phase != api.PhaseFailed
+	crashedWithLogs := a.Restarts != 0 && logmerge.MayHaveLogs(a, a.Part)
+	return newInstance && stopped && crashedWithLogs
 }
 
 func (c *runCondition) timedOut() outcome {
@@ -197,7 +214,7 @@ func (c *runCondition) timedOut() outcome {
 const notPlaced = "not placed"
 
 func (c *runCondition) lines() []instanceLine {
-	if c.status == nil || c.status.Job.Version != c.version {
+	if !c.atAwaitedVersion() {
 		return nil
 	}
 	var out []instanceLine
@@ -205,8 +222,9 @@ func (c *runCondition) lines() []instanceLine {
 	for _, a := range c.status.Instances() {
 		placed[a.Name] = true
 		line := c.line(a)
-		waits := a.JobVersion != c.version && a.Phase == api.PhaseRunning && a.Health == api.HealthHealthy
-		untouched := a.CreateIndex < c.submitted && (line.done || waits)
+		healthy := a.Phase == api.PhaseRunning && a.Health == api.HealthHealthy
+		awaitsUpdate := a.JobVersion != c.version && healthy
+		untouched := a.CreateIndex < c.submitted && (line.done || awaitsUpdate)
 		if !untouched || !c.status.Job.AutoVolumes { // A project has many services, and most runs change one.
 			out = append(out, line)
 		}
@@ -234,12 +252,12 @@ func (c *runCondition) lines() []instanceLine {
 
 func (c *runCondition) line(a *api.Allocation) instanceLine {
 	line := lineOf(a)
-	if a.JobVersion < c.version && a.Phase.Terminal() && c.status.Job.Task(a.Task).MayEnd() {
-		line.note = fmt.Sprintf("in version %d", a.JobVersion)
-		line.done = a.Phase == api.PhaseComplete
-		return line
-	}
 	if a.JobVersion < c.version {
+		if a.Phase.Terminal() && c.status.Job.Task(a.Task).MayEnd() {
+			line.note = fmt.Sprintf("in version %d", a.JobVersion)
+			line.done = a.Phase == api.PhaseComplete
+			return line
+		}
 		line.note = fmt.Sprintf("still on version %d", a.JobVersion)
 		if a.Phase.Terminal() && c.status.Job.Type.Completes() {
 			line.note = fmt.Sprintf("in version %d", a.JobVersion)
@@ -253,13 +271,16 @@ func (c *runCondition) line(a *api.Allocation) instanceLine {
 		line.note = cmp.Or(line.note, "other tasks wait for it to complete")
 	}
 	line.note = cmp.Or(line.note, show.HealthNote(c.status.Job.Task(a.Task), a))
-	if retry := c.status.Retry(a.Task); retry != nil && a.Phase == api.PhaseFailed && retry.Instance == a.Name {
+	retry := c.status.Retry(a.Task)
+	retriesSlot := retry != nil && retry.Instance == a.Name
+	if retriesSlot && a.Phase == api.PhaseFailed {
 		line.note += "; rescheduling at " + retry.At.Format(time.TimeOnly+" MST")
 		if retry.Attempts > 0 {
 			line.note += fmt.Sprintf(" (attempt %d of %d)", retry.Attempt, retry.Attempts)
 		}
 	}
-	line.done = (line.phase == "running" && line.note == "") || line.phase == "complete"
+	runsNormally := line.phase == "running" && line.note == ""
+	line.done = runsNormally || line.phase == "complete"
 	return line
 }
 

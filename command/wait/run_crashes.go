@@ -20,7 +20,10 @@ type crash struct {
 
 // crashedRun returns the instance's latest run that has failed since the submission, or 0. See api.LogRequest.Run.
 func (c *runCondition) crashedRun(a *api.Allocation) uint32 {
-	if a.JobVersion != c.version || !logmerge.MayHaveLogs(a, a.Part) || endedRuns(a) <= c.earlierRuns[a.ID] {
+	if a.JobVersion != c.version || !logmerge.MayHaveLogs(a, a.Part) {
+		return 0
+	}
+	if endedRuns(a) <= c.earlierRuns[a.ID] {
 		return 0
 	}
 	if a.Excused && a.Phase != api.PhaseFailed {

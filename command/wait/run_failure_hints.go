@@ -40,7 +40,9 @@ func (m *runMonitor) troubleshoot(ctx context.Context) {
 		m.Print("    Cube will keep trying to start the missing instances\n")
 	}
 	for _, job := range cli.SortedKeys(m.jobs) {
-		if c := m.jobs[job]; c.status != nil && len(c.status.Job.Unreleased) > 0 && !c.deploying() {
+		c := m.jobs[job]
+		unreleased := c.status != nil && len(c.status.Job.Unreleased) > 0
+		if unreleased && !c.deploying() {
 			m.Print("    The release step is still to be done. Once the cause is fixed, run the task file again\n")
 		}
 	}
@@ -52,13 +54,18 @@ func (m *runMonitor) troubleshoot(ctx context.Context) {
 // adviseOnSecret prints advice as soon as an instance fails with a new secret value. It tells the user when the
 // deployment will time out and how to revert the secret.
 func (m *runMonitor) adviseOnSecret(c *runCondition) {
-	if m.secret == "" || m.advised || c.status == nil || !c.deploying() {
+	if m.secret == "" || m.advised {
+		return
+	}
+	if c.status == nil || !c.deploying() {
 		return
 	}
 	var state string
 	for _, a := range c.status.Allocations {
+		if a.JobVersion != c.version || !usesSecret(c.status.Job, a.Task, m.secret) {
+			continue
+		}
 		switch {
-		case a.JobVersion != c.version || !usesSecret(c.status.Job, a.Task, m.secret):
 		case a.Phase == api.PhaseFailed || a.Restarts > c.earlierRestarts[a.ID]:
 			state = "is failing"
 		case a.Health == api.HealthUnhealthy && a.Desired == api.DesiredRun: // It may only be slow to start.
@@ -95,7 +102,10 @@ func usesSecret(job *api.Job, task, secret string) bool {
 
 // noteSlowStart says once why the command keeps waiting for an instance that fails its checks.
 func (m *runMonitor) noteSlowStart(c *runCondition) {
-	if r := c.current(); r.SlowInstance != "" && !m.notedSlowStart && !m.advised {
+	if m.notedSlowStart || m.advised {
+		return
+	}
+	if r := c.current(); r.SlowInstance != "" {
 		m.notedSlowStart = true
 		m.screen.log(false, fmt.Sprintf("%s may still be starting: it has %s left to become healthy (healthy_deadline). Press Ctrl-C to detach", cli.Printable(r.SlowInstance), cli.Duration(r.SlowTimeLeft)))
 	}
@@ -117,8 +127,8 @@ func (m *runMonitor) explainNoNodes(ctx context.Context) {
 	m.Print("        cube agent -client -join " + m.joinAddress(ctx) + "\n\n")
 }
 
-// suggestRevert names one job of each namespace, because the others go back with it, and a second revert would undo the
-// first. A new secret is no run, so its jobs go back one by one.
+// suggestRevert names only one job of each namespace. Reverting it also reverts the others, so a second revert would
+// undo the first. After a change to a secret, it names every job, because those jobs are reverted one by one.
 func (m *runMonitor) suggestRevert(ctx context.Context) {
 	suggested := map[string]bool{}
 	for _, job := range cli.SortedKeys(m.jobs) {
@@ -132,12 +142,22 @@ func (m *runMonitor) suggestRevert(ctx context.Context) {
 
 // canRevert reports whether an update failed and there is a stable version for 'cube task revert' to restore.
 func (m *runMonitor) canRevert(ctx context.Context, c *runCondition) bool {
-	if c.status == nil || c.status.Job.Version != c.version || c.status.Job.Stopped || c.check(m.Now()).state == met {
+	if !c.atAwaitedVersion() || c.status.Job.Stopped {
+		return false
+	}
+	if c.check(m.Now()).state == met {
 		return false
 	}
 	history, _, err := m.cluster.JobHistory(ctx, c.name, api.Query{})
-	return err == nil && slices.ContainsFunc(history, func(r *api.Revision) bool {
-		return history[0].Job.Version <= c.version && r.Job.Stable && history[0].Job.CanRevertTo(r.Job)
+	if err != nil || len(history) == 0 {
+		return false
+	}
+	latest := history[0].Job
+	if latest.Version > c.version {
+		return false
+	}
+	return slices.ContainsFunc(history, func(r *api.Revision) bool {
+		return r.Job.Stable && latest.CanRevertTo(r.Job)
 	})
 }
 
@@ -151,14 +171,22 @@ func (m *runMonitor) joinAddress(ctx context.Context) string {
 	}
 	best := ""
 	for _, member := range members {
-		if member.Role == api.RoleServer && member.Status == api.MemberAlive && (best == "" || member.Leader) {
+		if member.Role != api.RoleServer || member.Status != api.MemberAlive {
+			continue
+		}
+		if best == "" || member.Leader {
 			best = member.GossipAddr
 		}
 	}
 	if best == "" {
 		return "<this server's address>"
 	}
-	if host, port, err := net.SplitHostPort(best); err == nil && port == defaultPort && !strings.Contains(host, ":") {
+	host, port, err := net.SplitHostPort(best)
+	if err != nil {
+		return best
+	}
+	isIPv6 := strings.Contains(host, ":")
+	if port == defaultPort && !isIPv6 {
 		return host
 	}
 	return best

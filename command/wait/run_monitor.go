@@ -47,12 +47,12 @@ func (m *runMonitor) run(ctx context.Context) error {
 	return m.report(m.wait(ctx, conditions, func(job string) { m.onUpdate(ctx, job) }), detached)
 }
 
-// rereadOthers follows a rollback, which may have taken the other jobs along. The wait could otherwise end with their
-// last status, which says that they are fine.
+// rereadOthers reads the other jobs again after a rollback, because it may have rolled them back too. Otherwise, the
+// wait could end with an old status that says that they are fine.
 func (m *runMonitor) rereadOthers(ctx context.Context) {
 	m.sawRollback = true
 	for name, c := range m.jobs {
-		if c.status != nil && c.status.Job.Version == c.version {
+		if c.atAwaitedVersion() {
 			status, _, err := m.cluster.Job(ctx, name, api.Query{})
 			c.observe(status, err)
 		}
@@ -86,12 +86,13 @@ func ForRun(ctx context.Context, s *cli.Session, cluster api.Cluster, o *RunFlag
 	}
 	m.printCrashes(ctx, nil)
 	for _, j := range registered.Jobs {
-		// After a change, the problem may be one that it has just fixed.
-		if status := m.jobs[j.Name].status; !j.Changed && status != nil && status.Summary.WorkProblem != nil {
+		status := m.jobs[j.Name].status
+		hasProblem := status != nil && status.Summary.WorkProblem != nil
+		if hasProblem && !j.Changed { // A change may have just fixed the problem.
 			s.PrintWarnings([]api.Problem{*status.Summary.WorkProblem})
 		}
 		if j.Changed && ctx.Err() == nil {
-			if err := m.reportEarlierRuns(ctx, m.jobs[j.Name].status); err != nil {
+			if err := m.reportEarlierRuns(ctx, status); err != nil {
 				return err
 			}
 		}
@@ -105,7 +106,8 @@ func ForRun(ctx context.Context, s *cli.Session, cluster api.Cluster, o *RunFlag
 // onUpdate prints new placement failures for the job.
 func (m *runMonitor) onUpdate(ctx context.Context, job string) {
 	c := m.jobs[job]
-	if c.status != nil && c.status.Job.Version > c.version && !m.sawRollback {
+	superseded := c.status != nil && c.status.Job.Version > c.version
+	if superseded && !m.sawRollback {
 		m.rereadOthers(ctx)
 	}
 	m.adviseOnSecret(c)
@@ -113,7 +115,7 @@ func (m *runMonitor) onUpdate(ctx context.Context, job string) {
 	m.noteReleases(c)
 	m.noteRefusals(c)
 	m.noteCrashes(ctx, c)
-	if c.status == nil || c.status.Job.Version != c.version || c.status.Evaluation == nil {
+	if !c.atAwaitedVersion() || c.status.Evaluation == nil {
 		return
 	}
 	if text := c.status.Readiness.Summary; c.status.Job.Run.Queued && m.explained[job] != text {
@@ -136,7 +138,7 @@ func (m *runMonitor) onUpdate(ctx context.Context, job string) {
 	}
 }
 
-// evaluationNote names the scheduler's work on a change, which only matters to those who ask for details.
+// evaluationNote returns the evaluation's ID as a suffix for a message. Only -verbose shows it.
 func evaluationNote(id string, verbose bool) string {
 	if !verbose {
 		return ""

@@ -21,8 +21,14 @@ func (m *runMonitor) noteRefusals(c *runCondition) {
 	failing := slices.ContainsFunc(c.status.Instances(), func(a *api.Allocation) bool {
 		return a.Health == api.HealthUnhealthy || a.Restarts > c.earlierRestarts[a.ID]
 	})
+	if !failing {
+		return
+	}
 	for _, r := range c.status.Refusals {
-		if failing && !r.Incoming && !r.At.Before(c.status.Job.SubmittedAt) && !m.printed[r.Fix] {
+		if r.Incoming || r.At.Before(c.status.Job.SubmittedAt) {
+			continue
+		}
+		if !m.printed[r.Fix] {
 			m.printed[r.Fix] = true
 			m.screen.log(false, cli.Printable(r.String()))
 		}

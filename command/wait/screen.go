@@ -38,3 +38,8 @@ func (l *instanceLine) status() string {
 	}
 	return l.phase
 }
+
+// sameState reports whether both lines show the same instance in the same state. Their notes may differ.
+func (l *instanceLine) sameState(other instanceLine) bool {
+	return l.id == other.id && l.phase == other.phase && l.restarts == other.restarts && l.done == other.done
+}

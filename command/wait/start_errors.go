@@ -18,8 +18,11 @@ const longError = 120
 func (e startErrors) collect(lines []instanceLine) {
 	const limit = 100 // find takes linear time
 	for _, l := range lines {
-		if note := cli.Printable(l.note); l.failedStart && len(note) >= longError && len(e) < limit &&
-			e.find(note) == "" {
+		note := cli.Printable(l.note)
+		if !l.failedStart || len(note) < longError {
+			continue
+		}
+		if len(e) < limit && e.find(note) == "" {
 			e[note[:len(note)/2]] = false
 		}
 	}

@@ -63,7 +63,8 @@ func waitForStop(ctx context.Context, s *cli.Session, cluster api.Cluster, o Sto
 	if err != nil || r.detached {
 		return err
 	}
-	if eval != "" && c.status != nil && c.status.Job.Stopped && slices.ContainsFunc(c.status.Job.Tasks, hasBackups) {
+	justStopped := eval != "" && c.status != nil && c.status.Job.Stopped
+	if justStopped && slices.ContainsFunc(c.status.Job.Tasks, hasBackups) {
 		m.screen.log(false, "Cube now makes a last backup. Before you switch off a machine, see 'cube volume list'")
 	}
 	if !o.Purge {

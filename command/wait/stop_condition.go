@@ -66,19 +66,30 @@ func (c *stopCondition) lines() []instanceLine {
 		if !c.shown[a.ID] {
 			continue
 		}
-		line := lineOf(a)
-		line.done = a.Phase.Terminal()
-		if line.failedStart && !line.done {
-			line.note = "" // It announces the next attempt, and its advice only works until the stop.
-		}
-		if !line.done && a.Desired == api.DesiredStop {
-			line.phase = "stopping"
-		} else if e := c.status.Evaluation; !line.done && c.allocation == "" && e != nil && !e.WakeAt.IsZero() {
-			line.note = "stops after the tasks that depend on it"
-		}
-		out = append(out, line)
+		out = append(out, c.line(a))
 	}
 	return out
+}
+
+func (c *stopCondition) line(a *api.Allocation) instanceLine {
+	line := lineOf(a)
+	line.done = a.Phase.Terminal()
+	if line.done {
+		return line
+	}
+	if line.failedStart {
+		line.note = "" // The note announces the next attempt, and its advice no longer applies after a stop.
+	}
+	if a.Desired == api.DesiredStop {
+		line.phase = "stopping"
+		return line
+	}
+	e := c.status.Evaluation
+	stopsLater := e != nil && !e.WakeAt.IsZero()
+	if c.allocation == "" && stopsLater {
+		line.note = "stops after the tasks that depend on it"
+	}
+	return line
 }
 
 func (c *stopCondition) check(now time.Time) outcome {
@@ -111,10 +122,14 @@ func (c *stopCondition) check(now time.Time) outcome {
 }
 
 func (c *stopCondition) startedAgain() bool {
-	if t := c.status.Job.Task(c.task); c.task != "" {
-		return t != nil && t.Count > 0 && !c.status.Job.Stopped
+	if c.status.Job.Stopped {
+		return false
 	}
-	return c.allocation == "" && !c.status.Job.Stopped
+	if c.task != "" {
+		t := c.status.Job.Task(c.task)
+		return t != nil && t.Count > 0
+	}
+	return c.allocation == ""
 }
 
 // allowed returns how long an orderly stop may take. Tasks that depend on each other stop one after the other.

@@ -52,11 +52,13 @@ func (m *Monitor) reportEarlierRuns(ctx context.Context, status *api.JobStatus) 
 	var stopped []string
 	for _, run := range status.Launches.Children {
 		job := status.Job
+		olderVersion := run.CreateIndex < job.ModifyIndex
+		active := !run.Stopped && !run.Finished()
 		switch {
 		case run.Stopped && run.ModifyIndex == job.ModifyIndex:
 			m.screen.log(true, fmt.Sprintf("Stopping run %q: it is failing, and it uses an older version", run.Name))
 			stopped = append(stopped, run.Name)
-		case job.Periodic.ProhibitOverlap && run.CreateIndex < job.ModifyIndex && !run.Stopped && !run.Finished():
+		case job.Periodic.ProhibitOverlap && olderVersion && active:
 			m.screen.log(true, fmt.Sprintf("Run %q still uses an older version, and no run starts until it ends. If it is stuck, run 'cube task stop %s'", run.Name, m.HintName(run.Name)))
 		}
 	}

@@ -23,7 +23,8 @@ func ForVolumeMove(ctx context.Context, m *Monitor, cluster api.Cluster, move *a
 	for index := uint64(0); !move.Ended(); {
 		q := api.Query{Index: index, Wait: cleanupWait}
 		// A restored volume is only in place once the restore has ended.
-		working := move.Cancelable() || (move.Backup != nil && move.Stage == api.MoveSwitched)
+		finishingRestore := move.Backup != nil && move.Stage == api.MoveSwitched
+		working := move.Cancelable() || finishingRestore
 		if working && index > 0 {
 			q.Wait = watchWait
 			// Print one line per 5% of progress, regardless of how long the copy takes.
@@ -91,7 +92,10 @@ func restoredLog(volumes []*api.VolumeView, move *api.VolumeMove) (_ *api.Volume
 	for _, v := range volumes {
 		if v.Name == move.Volume.Name && v.NodeID == move.To {
 			for _, store := range v.Backups {
-				if store.Every > 0 && store.Stopped.IsZero() && (log == nil || log.Starting) {
+				if store.Every <= 0 || !store.Stopped.IsZero() {
+					continue // No running job asks for backups to this store.
+				}
+				if log == nil || log.Starting {
 					log = store.Log
 				}
 			}
