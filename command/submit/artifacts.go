@@ -62,12 +62,20 @@ func mountsInside(outer api.Artifact, j *api.Job, t *api.Task, built []api.Built
 	for _, a := range t.Artifacts {
 		add(a.Path(), a.Extract || (a.IsLocal() && !isFile(a.Source, "")))
 	}
-	for _, v := range t.Volumes {
-		single := slices.ContainsFunc(built, func(b api.BuiltImage) bool {
+	mountsFile := func(v api.VolumeRequest) bool {
+		singleFileSeed := func(b api.BuiltImage) bool {
 			return b.Job == j.Name && b.Seed == v.AsDeclared() && b.File != ""
-		})
-		add(v.Destination, !single && (v.Seed == nil || !isFile(v.Seed.Source, v.Subpath)) &&
-			!isFile(outer.Source, strings.TrimPrefix(v.Destination, outer.Path())))
+		}
+		if slices.ContainsFunc(built, singleFileSeed) {
+			return true
+		}
+		if v.Seed != nil && isFile(v.Seed.Source, v.Subpath) {
+			return true
+		}
+		return isFile(outer.Source, strings.TrimPrefix(v.Destination, outer.Path()))
+	}
+	for _, v := range t.Volumes {
+		add(v.Destination, !mountsFile(v))
 	}
 	for _, f := range t.Templates {
 		add(f.Destination, false)

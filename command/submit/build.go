@@ -35,10 +35,7 @@ type builtImages []builtImage
 // caller must close the result, even if there is an error. Local artifacts become images too, but need no Docker.
 func (p *Project) buildImages(ctx context.Context, pushTo api.Cluster) (images builtImages, err error) {
 	s, sub, files := p.s, &p.Submission, &p.inputs.Files
-	if !slices.ContainsFunc(sub.TaskFiles(), func(f api.SubmittedFile) bool {
-		return strings.Contains(f.Source, "build") || strings.Contains(f.Source, "artifact") ||
-			strings.Contains(f.Source, "seed") || len(f.Files) > 0
-	}) {
+	if !slices.ContainsFunc(sub.TaskFiles(), mayNeedImages) {
 		return nil, nil // Skip parsing, which is slow for large files.
 	}
 	file, err := jobspec.ParseSubmission(*sub)
@@ -271,7 +268,8 @@ func (p *Project) push(ctx context.Context, cluster api.Cluster, images builtIma
 			return err
 		}
 		push := api.ImagePush{Namespace: string(i.namespace), Name: name, ImageManifest: manifest}
-		quiet := p.compose != nil && i.localID == "" && push.Size() < api.MaxBlobChunk // A project has many small ones.
+		smallArtifactOrSeed := i.localID == "" && push.Size() < api.MaxBlobChunk
+		quiet := p.compose != nil && smallArtifactOrSeed // A Compose project has many of them.
 		if !quiet {
 			s.LogStep(true, "Pushing %s (%s)", title, api.ShortDigest(i.archive.Digest()))
 		}
@@ -299,4 +297,13 @@ func (p *Project) buildAndPush(ctx context.Context, cluster api.Cluster) error {
 		return cli.Failed(err, "running %q", p.source.Name())
 	}
 	return nil
+}
+
+// mayNeedImages reports whether a task file may have a build, an artifact or a seed. It doesn't parse the file.
+func mayNeedImages(f api.SubmittedFile) bool {
+	if len(f.Files) > 0 {
+		return true
+	}
+	return strings.Contains(f.Source, "build") || strings.Contains(f.Source, "artifact") ||
+		strings.Contains(f.Source, "seed")
 }

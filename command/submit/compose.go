@@ -32,7 +32,10 @@ type composeInput struct {
 
 // isCompose reports whether the file is a Compose file, or the directory of a Compose project.
 func (f Source) isCompose() bool {
-	return fileFormat(f.Path) == formatCompose || f.project || (cli.IsDirectory(f.Path) && isComposeDirectory(f.Path))
+	if fileFormat(f.Path) == formatCompose || f.project {
+		return true
+	}
+	return cli.IsDirectory(f.Path) && isComposeDirectory(f.Path)
 }
 
 // isComposeDirectory reports whether dir has a Compose file with a default name, or a .env file that names the files.
@@ -131,8 +134,8 @@ func (p *Project) readCompose(ctx context.Context) (api.Submission, error) {
 	return api.Submission{Source: string(job.HCL), FileName: loaded.MainFile, Variables: job.Variables}, nil
 }
 
-// checkJobs refuses a project that would take another's job, lose its own, or expects to share something with another.
-// c may be nil.
+// checkJobs refuses a project that would take over another project's job, or lose its own job. It also refuses one that
+// expects to share something with another project. c may be nil.
 func (c *composeInput) checkJobs(ctx context.Context, s *cli.Session, cluster api.Cluster, sub api.Submission) error {
 	if c == nil {
 		return nil
@@ -159,7 +162,8 @@ func (c *composeInput) checkJobs(ctx context.Context, s *cli.Session, cluster ap
 		return err
 	}
 	added := addedMounts(sub, current)
-	if current != nil && len(added) == 0 && !c.job.MayShare() {
+	nothingNew := current != nil && len(added) == 0
+	if nothingNew && !c.job.MayShare() {
 		return nil
 	}
 	return eachNeighbor(ctx, cluster, name, func(other *api.Job) error {
@@ -206,7 +210,8 @@ func eachNeighbor(ctx context.Context, cluster api.Cluster, name string, check f
 		return err
 	}
 	for _, j := range jobs {
-		if j.Name == name || j.Type != api.JobService || api.NamespaceOf(j.Name) != api.NamespaceOf(name) {
+		neighbor := j.Name != name && api.NamespaceOf(j.Name) == api.NamespaceOf(name)
+		if !neighbor || j.Type != api.JobService {
 			continue
 		}
 		other, err := cli.JobIfAny(ctx, cluster, j.Name)
@@ -271,7 +276,7 @@ func runsUnderCompose(ctx context.Context, s *cli.Session, project string) bool 
 }
 
 // noteEdits names the local files of a read-only mount that differ from those of the running version. Within a
-// directory, only their times can tell. c may be nil.
+// directory, it goes by modification times. c may be nil.
 func (c *composeInput) noteEdits(ctx context.Context, s *cli.Session, root *project.Root, task string, a api.Artifact,
 	source, digest string) {
 	if c == nil || c.current == nil || c.current.Task(task) == nil {

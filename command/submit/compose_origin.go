@@ -71,8 +71,10 @@ func (o origin) locate(name string) string {
 // is reports whether a name stands for this origin. A clone of a local directory has its path without the first slash.
 func (o origin) is(name string) bool {
 	same := func(own string) bool { return strings.EqualFold(strings.Trim(own, "/"), strings.Trim(name, "/")) }
-	return same(o.name()) || same(filepath.ToSlash(o.dir)) ||
-		(filepath.IsAbs(name) && physicalPath(name) == physicalPath(o.dir))
+	if same(o.name()) || same(filepath.ToSlash(o.dir)) {
+		return true
+	}
+	return filepath.IsAbs(name) && physicalPath(name) == physicalPath(o.dir)
 }
 
 // lacks reports whether the file with a name would be on this computer, but is not.
@@ -84,19 +86,32 @@ func (o origin) lacks(name string) bool {
 // made reports whether a job comes from here, or from nowhere that Cube knows.
 func (o origin) made(j *api.Job) bool { return j.File == "" || o.is(path.Dir(j.File)) }
 
-// checkOrigin refuses to take over the job of another directory, or the data that it has left. current may be nil.
-func (c *composeInput) checkOrigin(s *cli.Session, name string, current *api.Job, volumes []*api.VolumeView) error {
-	var from string
-	if current != nil && !c.origin.made(current) {
-		from = current.File
+// foreignFile returns the file of another origin that the named job comes from, or "" if there is none. If the job
+// doesn't exist, current is nil, and the volumes that it has left decide.
+func (o origin) foreignFile(name string, current *api.Job, volumes []*api.VolumeView) string {
+	if current != nil {
+		if o.made(current) {
+			return ""
+		}
+		return current.File
 	}
+	var file string
 	for _, v := range volumes {
 		for _, b := range v.Bindings {
-			if current == nil && b.Job == name && b.Use.File != "" && !c.origin.is(path.Dir(b.Use.File)) {
-				from = b.Use.File
+			if b.Job != name || b.Use.File == "" {
+				continue
+			}
+			if !o.is(path.Dir(b.Use.File)) {
+				file = b.Use.File
 			}
 		}
 	}
+	return file
+}
+
+// checkOrigin refuses to take over the job of another directory, or the data that it has left. current may be nil.
+func (c *composeInput) checkOrigin(s *cli.Session, name string, current *api.Job, volumes []*api.VolumeView) error {
+	from := c.origin.foreignFile(name, current, volumes)
 	consent := name + "/origin"
 	if from == "" || slices.Contains(s.Flags.Consent.Loss, consent) {
 		return nil
@@ -109,13 +124,20 @@ func (c *composeInput) checkOrigin(s *cli.Session, name string, current *api.Job
 func (c *composeInput) checkRenamed(s *cli.Session, name string, other *api.Job, volumes []*api.VolumeView) error {
 	project := convert.ProjectOf(other)
 	c.projects[other.Name] = project
-	if project == "" || c.origin.made(other) || !c.origin.lacks(other.File) || !c.job.SameServices(other) {
+	if project == "" || c.origin.made(other) {
+		return nil
+	}
+	renamed := c.origin.lacks(other.File) && c.job.SameServices(other)
+	if !renamed {
 		return nil
 	}
 	var left []string
 	for _, v := range volumes {
 		owned := v.Label.Owner == other.Name && v.Label.Slot == 0 && len(v.Bindings) > 0
-		if owned && !v.Empty && !s.Flags.Consent.CoversVolume(v.Name) {
+		if !owned || v.Empty {
+			continue
+		}
+		if !s.Flags.Consent.CoversVolume(v.Name) {
 			left = append(left, v.Name)
 		}
 	}
@@ -183,16 +205,22 @@ func (c *composeInput) checkSharedFiles(ctx context.Context, s *cli.Session, nam
 		return nil
 	}
 	for _, own := range added {
-		// The other job names its place by its repository if it has one, and that may be beside this one.
-		local := own.pathIn(filepath.ToSlash(c.origin.dir))
-		names := []string{local, own.pathIn(c.origin.name())}
+		// If the other job comes from a repository, its paths start with the repository's name. The mount may point
+		// into a clone of that repository, so compare that name too.
+		local := own.in(filepath.ToSlash(c.origin.dir))
+		names := []string{local, own.in(c.origin.name())}
 		if cli.IsDirectory(local) && !api.PathWithin(local, filepath.ToSlash(c.origin.top())) {
 			names = append(names, originOf(ctx, s, local).name())
 		}
 		for _, theirs := range diskMounts(other) {
-			at := theirs.pathIn(path.Dir(other.File))
+			copied := own.copied || theirs.copied
+			written := own.writes || theirs.writes
+			if !copied || !written {
+				continue
+			}
+			at := theirs.in(path.Dir(other.File))
 			overlaps := func(p string) bool { return api.PathWithin(p, at) || api.PathWithin(at, p) }
-			if (own.copied || theirs.copied) && (own.writes || theirs.writes) && slices.ContainsFunc(names, overlaps) {
+			if slices.ContainsFunc(names, overlaps) {
 				return api.Errorf(api.CodeDataLoss, "job %q also mounts %s, but a relative path is only a copy, so the projects would not see each other's changes. To share the files, write the absolute path in both. To keep them apart, add -accept-loss %s once", other.Name, own.source, consent)
 			}
 		}

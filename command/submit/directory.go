@@ -25,7 +25,11 @@ func taskFilesIn(dir string) (paths []string, err error) {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
 		name := e.Name()
-		if path.Ext(name) == ".hcl" && !e.IsDir() && name[0] != '.' && !strings.HasPrefix(name, "docker-bake.") {
+		if path.Ext(name) != ".hcl" || e.IsDir() {
+			continue
+		}
+		hidden := name[0] == '.'
+		if !hidden && !strings.HasPrefix(name, "docker-bake.") {
 			paths = append(paths, filepath.Join(dir, name))
 		}
 	}
@@ -36,7 +40,10 @@ func taskFilesIn(dir string) (paths []string, err error) {
 func (v *Inputs) directorySubmission(ctx context.Context, s *cli.Session, dir string) (api.Submission, error) {
 	paths, err := taskFilesIn(dir)
 	paths = slices.DeleteFunc(paths, func(path string) bool {
-		return v.holdsVariables(path) || (cli.IsFile(path) && !v.Files.repository(path).Exists(path))
+		if v.holdsVariables(path) {
+			return true
+		}
+		return cli.IsFile(path) && !v.Files.repository(path).Exists(path)
 	})
 	if err == nil && len(paths) == 0 {
 		err = errors.New("the directory has no .hcl file and no Compose file")

@@ -86,7 +86,9 @@ func walkContainer(ctx context.Context, s *cli.Session, container, dir string, v
 	if err != nil {
 		cancel()
 	}
-	if failure := cmd.Wait(); failure != nil && (err == nil || errors.Is(err, io.ErrUnexpectedEOF)) {
+	failure := cmd.Wait()
+	outputEnded := err == nil || errors.Is(err, io.ErrUnexpectedEOF) // Otherwise, cancel has killed the command.
+	if failure != nil && outputEnded {
 		return fmt.Errorf("'docker cp' failed: %s", cmp.Or(dockerMessage(stderr.String()), failure.Error()))
 	}
 	return err

@@ -114,7 +114,7 @@ func extendIgnoreFiles(ctx context.Context, s *cli.Session, jobs []*api.Job) err
 func (d dockerignore) missingLines(ctx context.Context, s *cli.Session, paths []string) []string {
 	lines := d.admitted(filepath.Join(d.context, dotEnv+".*"))
 	if len(lines) > 0 {
-		// Committed files such as .env.example are no secrets, and some builds need them.
+		// Committed files such as .env.example are not secrets, and some builds need them.
 		tracked, _ := runGit(ctx, s, d.context, "ls-files", "--", dotEnv+".*")
 		for name := range strings.FieldsSeq(tracked) {
 			if path := filepath.Join(d.context, name); len(d.admitted(path)) > 0 {

@@ -108,22 +108,27 @@ func (d *existingData) readCluster(ctx context.Context, cluster api.Cluster) err
 func (d *existingData) noteVolume(v *api.VolumeView, current *api.JobStatus, moves []*api.VolumeMove) {
 	placed := func(b api.VolumeBinding) bool { return b.Job == d.job.Name && b.Task != "" }
 	ran := slices.ContainsFunc(v.Bindings, placed)
-	filled := v.Label.Owner == d.job.Name && v.State == api.CopyCurrent && !v.Empty && v.Move == nil
+	hasData := v.State == api.CopyCurrent && !v.Empty && v.Move == nil
+	filled := v.Label.Owner == d.job.Name && hasData
 	if ran && current == nil { // The job was purged.
 		clear(d.newTasks)
 	}
 	if filled || ran {
 		delete(d.newSources, v.Label.Source)
 	}
-	live := ran && current != nil && !current.Job.Stopped
-	if !filled || live || d.s.Flags.Consent.CoversVolume(v.Name+"/older") {
+	usedByCurrent := ran && current != nil
+	inUse := usedByCurrent && !current.Job.Stopped
+	if !filled || inUse {
+		return
+	}
+	if d.s.Flags.Consent.CoversVolume(v.Name + "/older") {
 		return
 	}
 	i := idleImport{VolumeView: v, since: importedAt(v, moves), ran: ran}
 	if i.since.IsZero() {
 		return
 	}
-	if ran && current != nil && current.Job.SubmittedAt.After(i.since) {
+	if usedByCurrent && current.Job.SubmittedAt.After(i.since) {
 		i.since = current.Job.SubmittedAt
 	}
 	d.idle = append(d.idle, i)
@@ -136,16 +141,19 @@ func importedAt(v *api.VolumeView, moves []*api.VolumeMove) time.Time {
 			return m.StartedAt
 		}
 	}
-	if v.Made == nil || (v.Restore == "" && v.Made.By == "Cube") {
+	if v.Made == nil {
+		return time.Time{}
+	}
+	if v.Restore == "" && v.Made.By == "Cube" {
 		return time.Time{}
 	}
 	return v.Made.At // The servers only keep the latest moves.
 }
 
-// idleImport is an imported volume that is not in use. Compose may have gone on with the original.
+// idleImport is an imported volume that is not in use. Compose may have kept writing to the original.
 type idleImport struct {
 	*api.VolumeView
-	since time.Time // later changes to the original are news
+	since time.Time // the volume lacks later changes to the original
 	ran   bool      // the job has used it
 }
 
@@ -168,7 +176,8 @@ func (d *existingData) checkOvertaken(ctx context.Context, i idleImport) error {
 	}
 	var newer string
 	err = original.Walk(ctx, func(h *tar.Header, _ io.Reader) error {
-		if h.Typeflag == tar.TypeReg && h.ModTime.After(i.since) && !h.ModTime.After(d.s.Now()) {
+		changedFile := h.Typeflag == tar.TypeReg && h.ModTime.After(i.since)
+		if changedFile && !h.ModTime.After(d.s.Now()) {
 			newer = h.Name
 			return fs.SkipAll
 		}
@@ -236,10 +245,14 @@ func (d *existingData) checkAnonymous(ctx context.Context, c *localContainer, m 
 	i := slices.IndexFunc(t.Volumes, func(r api.VolumeRequest) bool {
 		return path.Clean(r.Destination) == path.Clean(m.Destination)
 	})
-	if (i < 0 && !d.newTasks[t.Name]) || (i >= 0 && !d.newSources[t.Volumes[i].Source]) {
+	newToCluster := d.newTasks[t.Name]
+	if i >= 0 {
+		newToCluster = d.newSources[t.Volumes[i].Source]
+	}
+	if !newToCluster {
 		return nil
 	}
-	// Neither empty files nor those of the image are data. If the image can't be read, all files are.
+	// Empty files and the image's own files don't count as data. If the image can't be read, all other files count.
 	original := map[string][2]int64{}
 	version := func(h *tar.Header) [2]int64 { return [2]int64{h.Size, h.ModTime.Unix()} }
 	_ = walkDockerImage(ctx, d.s, c.Image, m.Destination, func(h *tar.Header, _ io.Reader) error {

@@ -73,7 +73,11 @@ func ImageNamespace(s *cli.Session) string { return cmp.Or(s.Flags.Namespace, ap
 // withoutRegistry turns a name such as ghcr.io/acme/web:7 into acme/web:7.
 func withoutRegistry(name string) string {
 	name = api.CanonicalImage(name)
-	if host, rest, ok := strings.Cut(name, "/"); ok && (strings.ContainsAny(host, ".:") || host == "localhost") {
+	host, rest, ok := strings.Cut(name, "/")
+	if !ok {
+		return name
+	}
+	if strings.ContainsAny(host, ".:") || host == "localhost" {
 		return rest
 	}
 	return name

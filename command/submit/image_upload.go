@@ -74,7 +74,11 @@ func uploadImage(ctx context.Context, s *cli.Session, cluster api.Cluster, push 
 func (u *imageUpload) shouldRetry(err error) bool {
 	code := api.CodeOf(err)
 	resumable := code == api.CodeConflict || code == api.CodeUnknown || code == api.CodeUnavailable
-	return (api.NothingWritten(err) || (resumable && u.begun)) && u.s.Now().Sub(u.progressAt) < uploadPatience
+	canResume := resumable && u.begun
+	if !api.NothingWritten(err) && !canResume {
+		return false
+	}
+	return u.s.Now().Sub(u.progressAt) < uploadPatience
 }
 
 func (u *imageUpload) attempt(ctx context.Context) (*api.Image, error) {

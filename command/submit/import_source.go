@@ -43,8 +43,13 @@ func OpenImportSource(ctx context.Context, s *cli.Session, name string) (*Import
 		return nil, err
 	}
 	reaches := func(m localMount) bool {
-		return m.Name == v.Name || (v.Mountpoint != "" && m.overlaps(v.Mountpoint)) ||
-			(filepath.IsAbs(v.Options.Device) && m.overlaps(v.Options.Device))
+		if m.Name == v.Name {
+			return true
+		}
+		if v.Mountpoint != "" && m.overlaps(v.Mountpoint) {
+			return true
+		}
+		return filepath.IsAbs(v.Options.Device) && m.overlaps(v.Options.Device)
 	}
 	name = "Docker volume " + name
 	return &ImportSource{Name: name,
@@ -113,7 +118,7 @@ func walkDirectory(ctx context.Context, dir string, visit entryVisitor) error {
 	})
 }
 
-// visitFile also notices a writer that is no container, if it is caught in the act.
+// visitFile fails if the file changes while it is read. This also catches some writers that are not containers.
 func visitFile(root *os.Root, h *tar.Header, visit entryVisitor) error {
 	f, err := root.Open(h.Name)
 	if err != nil {
@@ -124,8 +129,11 @@ func visitFile(root *os.Root, h *tar.Header, visit entryVisitor) error {
 		return err
 	}
 	after, err := f.Stat()
-	if err == nil && (after.Size() != h.Size || !after.ModTime().Equal(h.ModTime)) {
+	if err != nil {
+		return err
+	}
+	if after.Size() != h.Size || !after.ModTime().Equal(h.ModTime) {
 		return fmt.Errorf("%s changed while it was read: stop the program that writes to it", h.Name)
 	}
-	return err
+	return nil
 }

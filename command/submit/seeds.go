@@ -133,7 +133,8 @@ func (p *seedPacker) pack(ctx context.Context) (*ociarchive.Archive, error) {
 		p.s.LogStep(false, "%s is missing or empty, so volume %s keeps its files", p.request.Seed.Source, p.built.Seed)
 		return nil, nil
 	}
-	if local.Dir == "" && (inUse || current.Digest != "") {
+	hasFilesToKeep := inUse || current.Digest != ""
+	if local.Dir == "" && hasFilesToKeep {
 		return nil, nil
 	}
 	p.askGit(ctx, local)
@@ -220,7 +221,8 @@ func (p *seedPacker) skipEdits(ctx context.Context, local *project.Seed,
 }
 
 func (p *seedPacker) packAs(ctx context.Context, local *project.Seed, use api.SeedUse) (*ociarchive.Archive, error) {
-	if p.copies && use != api.SeedListed && !api.IsPreview(p.job.Namespace()) && local.HasFiles() {
+	mustBeConsistent := p.copies && use != api.SeedListed && !api.IsPreview(p.job.Namespace())
+	if mustBeConsistent && local.HasFiles() {
 		if err := refuseRunningWriter(ctx, p.s, filepath.Join(local.Dir, local.File)); err != nil {
 			return nil, err
 		}
@@ -255,7 +257,7 @@ func (p *seedPacker) keepsRunning(t *api.Task) bool {
 	return t.Count > 0 && !p.job.Type.Completes() && !p.job.MustComplete(t)
 }
 
-// matters reports whether an edit to a file is meant for a program. One to the project's own definition is not.
+// matters reports whether an edit to a file is meant for a task. An edit to the task file or Compose file is not.
 func (p *seedPacker) matters(name string) bool {
 	definition := []string{p.job.Source.FileName}
 	if p.project.compose != nil {

@@ -155,7 +155,8 @@ func readLocalProject(s *cli.Session) (p localProject, _ error) {
 		return p, err
 	}
 	for _, b := range body.Blocks {
-		if (b.Type != "job" && b.Type != "task") || len(b.Labels) != 1 {
+		definesJob := b.Type == "job" || b.Type == "task"
+		if !definesJob || len(b.Labels) != 1 {
 			continue
 		}
 		namespace := s.Flags.Namespace
@@ -177,7 +178,7 @@ func readLocalProject(s *cli.Session) (p localProject, _ error) {
 	return p, nil
 }
 
-// deployed returns the project's jobs that the cluster has. The error is for one that only has the same name.
+// deployed returns the project's jobs that the cluster has. It fails if such a job belongs to another project.
 func (p localProject) deployed(ctx context.Context, s *cli.Session, cluster api.Cluster) (jobs []*api.Job, _ error) {
 	for _, name := range p.jobs {
 		status, _ := cli.JobIfAny(ctx, cluster, name) // The command's own request will report it.
