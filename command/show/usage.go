@@ -70,7 +70,7 @@ func (u Usage) CPU(a *api.Allocation) string {
 func (u Usage) Memory(a *api.Allocation) string {
 	i := u.ByAlloc[a.ID]
 	measured := i != nil && !a.Phase.Terminal()
-	if measured && u.unlimited(a) {
+	if measured && u.hasNoMemoryLimit(a) {
 		return api.FormatMiB(i.Memory)
 	}
 	return u.share(a, api.FormatMiB(a.Resources.Memory), func(i *api.InstanceUsage) string {
@@ -78,7 +78,7 @@ func (u Usage) Memory(a *api.Allocation) string {
 	})
 }
 
-func (u Usage) unlimited(a *api.Allocation) bool {
+func (u Usage) hasNoMemoryLimit(a *api.Allocation) bool {
 	if u.Job == nil || u.Job.Version != a.JobVersion {
 		return false
 	}

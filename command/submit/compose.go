@@ -254,7 +254,7 @@ func (c *composeInput) checkData(ctx context.Context, s *cli.Session, cluster ap
 		return nil
 	}
 	err := checkExistingData(ctx, s, cluster, sub,
-		formerProject{name: c.project.Name, volumes: c.job.Volumes, external: c.job.External, tasks: c.job.Tasks})
+		dockerProject{name: c.project.Name, volumes: c.job.Volumes, external: c.job.External, tasks: c.job.Tasks})
 	if err != nil {
 		return err
 	}

@@ -68,8 +68,9 @@ func (o origin) locate(name string) string {
 	return ""
 }
 
-// is reports whether a name stands for this origin. A clone of a local directory has its path without the first slash.
-func (o origin) is(name string) bool {
+// hasName reports whether a name stands for this origin. A clone of a local directory has its path without the
+// first slash.
+func (o origin) hasName(name string) bool {
 	same := func(own string) bool { return strings.EqualFold(strings.Trim(own, "/"), strings.Trim(name, "/")) }
 	if same(o.name()) || same(filepath.ToSlash(o.dir)) {
 		return true
@@ -77,20 +78,20 @@ func (o origin) is(name string) bool {
 	return filepath.IsAbs(name) && physicalPath(name) == physicalPath(o.dir)
 }
 
-// lacks reports whether the file with a name would be on this computer, but is not.
-func (o origin) lacks(name string) bool {
+// lacksFile reports whether the named file belongs on this computer, but is missing.
+func (o origin) lacksFile(name string) bool {
 	_, err := os.Stat(o.locate(name))
 	return o.locate(name) != "" && errors.Is(err, fs.ErrNotExist)
 }
 
-// made reports whether a job comes from here, or from nowhere that Cube knows.
-func (o origin) made(j *api.Job) bool { return j.File == "" || o.is(path.Dir(j.File)) }
+// ownsJob reports whether a job comes from this origin, or has no recorded origin.
+func (o origin) ownsJob(j *api.Job) bool { return j.File == "" || o.hasName(path.Dir(j.File)) }
 
 // foreignFile returns the file of another origin that the named job comes from, or "" if there is none. If the job
 // doesn't exist, current is nil, and the volumes that it has left decide.
 func (o origin) foreignFile(name string, current *api.Job, volumes []*api.VolumeView) string {
 	if current != nil {
-		if o.made(current) {
+		if o.ownsJob(current) {
 			return ""
 		}
 		return current.File
@@ -101,7 +102,7 @@ func (o origin) foreignFile(name string, current *api.Job, volumes []*api.Volume
 			if b.Job != name || b.Use.File == "" {
 				continue
 			}
-			if !o.is(path.Dir(b.Use.File)) {
+			if !o.hasName(path.Dir(b.Use.File)) {
 				file = b.Use.File
 			}
 		}
@@ -124,10 +125,10 @@ func (c *composeInput) checkOrigin(s *cli.Session, name string, current *api.Job
 func (c *composeInput) checkRenamed(s *cli.Session, name string, other *api.Job, volumes []*api.VolumeView) error {
 	project := convert.ProjectOf(other)
 	c.projects[other.Name] = project
-	if project == "" || c.origin.made(other) {
+	if project == "" || c.origin.ownsJob(other) {
 		return nil
 	}
-	renamed := c.origin.lacks(other.File) && c.job.SameServices(other)
+	renamed := c.origin.lacksFile(other.File) && c.job.SameServices(other)
 	if !renamed {
 		return nil
 	}
@@ -189,8 +190,8 @@ func diskMounts(j *api.Job) (mounts []diskMount) {
 	return mounts
 }
 
-// pathIn returns the path, given the place of the project.
-func (m diskMount) pathIn(dir string) string {
+// pathFrom returns the mount's source path for a project in dir.
+func (m diskMount) pathFrom(dir string) string {
 	if m.copied {
 		return path.Join(dir, m.source)
 	}
@@ -207,18 +208,18 @@ func (c *composeInput) checkSharedFiles(ctx context.Context, s *cli.Session, nam
 	for _, own := range added {
 		// If the other job comes from a repository, its paths start with the repository's name. The mount may point
 		// into a clone of that repository, so compare that name too.
-		local := own.in(filepath.ToSlash(c.origin.dir))
-		names := []string{local, own.in(c.origin.name())}
+		local := own.pathFrom(filepath.ToSlash(c.origin.dir))
+		names := []string{local, own.pathFrom(c.origin.name())}
 		if cli.IsDirectory(local) && !api.PathWithin(local, filepath.ToSlash(c.origin.top())) {
 			names = append(names, originOf(ctx, s, local).name())
 		}
-		for _, theirs := range diskMounts(other) {
-			copied := own.copied || theirs.copied
-			written := own.writes || theirs.writes
+		for _, otherMount := range diskMounts(other) {
+			copied := own.copied || otherMount.copied
+			written := own.writes || otherMount.writes
 			if !copied || !written {
 				continue
 			}
-			at := theirs.in(path.Dir(other.File))
+			at := otherMount.pathFrom(path.Dir(other.File))
 			overlaps := func(p string) bool { return api.PathWithin(p, at) || api.PathWithin(at, p) }
 			if slices.ContainsFunc(names, overlaps) {
 				return api.Errorf(api.CodeDataLoss, "job %q also mounts %s, but a relative path is only a copy, so the projects would not see each other's changes. To share the files, write the absolute path in both. To keep them apart, add -accept-loss %s once", other.Name, own.source, consent)

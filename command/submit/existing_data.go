@@ -19,8 +19,8 @@ import (
 	"cube/jobspec"
 )
 
-// formerProject says where a job would have kept its data when it ran under Docker Compose.
-type formerProject struct {
+// dockerProject says where a job would have kept its data when it ran under Docker Compose.
+type dockerProject struct {
 	name     string            // of the Compose project
 	volumes  map[string]string // the Docker volume for each source in the task file
 	external map[string]bool   // by source: the volume must never start empty without consent
@@ -30,7 +30,7 @@ type formerProject struct {
 // checkExistingData refuses a submission that would start without the data that its project has in the Docker engine of
 // this computer. It only looks at the volumes and tasks that are new to the cluster, so it asks about each only once.
 func checkExistingData(ctx context.Context, s *cli.Session, cluster api.Cluster, sub api.Submission,
-	p formerProject) error {
+	p dockerProject) error {
 	file, err := jobspec.ParseSubmission(sub)
 	if err != nil {
 		return err
@@ -48,7 +48,7 @@ func checkExistingData(ctx context.Context, s *cli.Session, cluster api.Cluster,
 			return d.refusal()
 		}
 		for _, i := range d.idle {
-			if err := d.checkOvertaken(ctx, i); err != nil {
+			if err := d.checkOriginalUnchanged(ctx, i); err != nil {
 				return err
 			}
 		}
@@ -59,7 +59,7 @@ func checkExistingData(ctx context.Context, s *cli.Session, cluster api.Cluster,
 // existingData collects what one job would leave behind.
 type existingData struct {
 	s       *cli.Session
-	project formerProject
+	project dockerProject
 	job     *api.Job
 	// What the cluster doesn't know yet, and the user has not agreed to start empty.
 	newSources, newTasks map[string]bool
@@ -157,8 +157,8 @@ type idleImport struct {
 	ran   bool      // the job has used it
 }
 
-// checkOvertaken refuses to start on an import whose original has changed since.
-func (d *existingData) checkOvertaken(ctx context.Context, i idleImport) error {
+// checkOriginalUnchanged refuses to start on an import whose original has changed since.
+func (d *existingData) checkOriginalUnchanged(ctx context.Context, i idleImport) error {
 	from := d.project.volumes[i.Label.Source]
 	if seed := d.job.SeedOf(i.Label.Source).Source; seed != "" && !i.ran { // Later changes count as edits.
 		from = physicalPath(resolvePath(filepath.Dir(d.job.Source.FileName), seed))

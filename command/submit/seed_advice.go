@@ -19,7 +19,7 @@ const writeFileScript = `mkdir -p "${0%/*}/"; cat >"$0"`
 
 // waysToEdit returns a line for each way to get an edit to the program.
 func (p *seedPacker) waysToEdit(local *project.Seed, base seed.Listing, name string) string {
-	task, at := p.seenBy(name)
+	task, at := p.taskThatSees(name)
 	target := p.s.HintName(p.job.Name) + "/" + task.Name
 	if local.Entries[name].Kind == "" {
 		return fmt.Sprintf("  Unless the program writes it, delete it there too, and then go on as below: cube exec %s -- rm %s\n", target, cli.ShellQuote(at))

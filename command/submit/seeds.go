@@ -127,7 +127,7 @@ func (p *seedPacker) pack(ctx context.Context) (*ociarchive.Archive, error) {
 	}
 	local, err := p.root.ReadSeed(ctx, source, base)
 	if err != nil {
-		return nil, cmp.Or(ctx.Err(), p.unreadable(source, err))
+		return nil, cmp.Or(ctx.Err(), p.handleUnreadable(source, err))
 	}
 	if !local.HasFiles() && base.HasFiles() {
 		p.s.LogStep(false, "%s is missing or empty, so volume %s keeps its files", p.request.Seed.Source, p.built.Seed)
@@ -151,7 +151,7 @@ func (p *seedPacker) pack(ctx context.Context) (*ociarchive.Archive, error) {
 func (p *seedPacker) replace(ctx context.Context, source string, local *project.Seed,
 	base seed.Listing) (*ociarchive.Archive, error) {
 	edits, missing := local.Compare(base)
-	if !slices.ContainsFunc(edits, p.matters) && p.built.Digest != "" {
+	if !slices.ContainsFunc(edits, p.editAffectsTask) && p.built.Digest != "" {
 		edits = nil
 	}
 	tooLarge := local.CheckSize()
@@ -171,7 +171,7 @@ func (p *seedPacker) replace(ctx context.Context, source string, local *project.
 	case seedWouldDropFiles:
 		return nil, fmt.Errorf("that would drop files that are neither here nor in Git: %s.\nNothing was changed. Run it on the computer that has them, or add -accept-loss %s", brief.List(missing, 5), p.status.Volume)
 	case seedTooLarge:
-		return nil, p.unreadable(source, tooLarge)
+		return nil, p.handleUnreadable(source, tooLarge)
 	case seedStartsEmpty:
 		p.s.LogStep(false, "%s is missing or empty, so volume %s starts empty", p.request.Seed.Source, p.built.Seed)
 	case seedReplacesFiles:
@@ -190,7 +190,7 @@ func (p *seedPacker) skipEdits(ctx context.Context, local *project.Seed,
 	base seed.Listing) (*ociarchive.Archive, error) {
 	edits, missing := local.Compare(base)
 	edits = slices.DeleteFunc(edits, func(name string) bool {
-		return local.Entries[name].Kind == seed.Dir || !p.matters(name)
+		return local.Entries[name].Kind == seed.Dir || !p.editAffectsTask(name)
 	})
 	consent := api.EditConsent(p.status.Volume)
 	facts := seedFacts{status: p.status, edited: len(edits) > 0, missing: len(missing) > 0,
@@ -231,9 +231,9 @@ func (p *seedPacker) packAs(ctx context.Context, local *project.Seed, use api.Se
 	return local.Pack(ctx, use)
 }
 
-// seenBy returns a task that sees a file of the volume, and where. It prefers a writable mount of a task that keeps
-// running, and is nil if all tasks have something else mounted over that file.
-func (p *seedPacker) seenBy(name string) (task *api.Task, at string) {
+// taskThatSees returns a task that sees a file of the volume, and where. It prefers a writable mount of a task that
+// keeps running, and is nil if all tasks have something else mounted over that file.
+func (p *seedPacker) taskThatSees(name string) (task *api.Task, at string) {
 	for _, t := range p.job.Tasks {
 		for _, m := range t.UseOf(p.request.Source).Mounts {
 			m.Subpath = cmp.Or(m.Subpath, p.built.File)
@@ -257,19 +257,20 @@ func (p *seedPacker) keepsRunning(t *api.Task) bool {
 	return t.Count > 0 && !p.job.Type.Completes() && !p.job.MustComplete(t)
 }
 
-// matters reports whether an edit to a file is meant for a task. An edit to the task file or Compose file is not.
-func (p *seedPacker) matters(name string) bool {
+// editAffectsTask reports whether an edit to a file is meant for a task. An edit to the task file or Compose file is
+// not.
+func (p *seedPacker) editAffectsTask(name string) bool {
 	definition := []string{p.job.Source.FileName}
 	if p.project.compose != nil {
 		definition = p.project.compose.project.Files
 	}
 	file := physicalPath(resolvePath(filepath.Dir(p.job.Source.FileName), path.Join(p.request.Seed.Source, name)))
-	task, _ := p.seenBy(name)
+	task, _ := p.taskThatSees(name)
 	return task != nil && !slices.ContainsFunc(definition, func(f string) bool { return physicalPath(f) == file })
 }
 
-// unreadable returns nil if the job can run without the source. A volume must never start without its data.
-func (p *seedPacker) unreadable(source string, err error) error {
+// handleUnreadable returns nil if the job can run without the source. A volume must never start without its data.
+func (p *seedPacker) handleUnreadable(source string, err error) error {
 	source = filepath.ToSlash(source)
 	if !strings.Contains(source, "/") {
 		source = "./" + source // Otherwise, it would name a Docker volume.

@@ -185,7 +185,7 @@ func (p localProject) deployed(ctx context.Context, s *cli.Session, cluster api.
 		if status == nil {
 			continue
 		}
-		if p.composeDir != "" && !originOf(ctx, s, p.composeDir).made(status.Job) {
+		if p.composeDir != "" && !originOf(ctx, s, p.composeDir).ownsJob(status.Job) {
 			return nil, fmt.Errorf("job %q belongs to the project in %s. If you mean it, name it", name, path.Dir(status.Job.File))
 		}
 		jobs = append(jobs, status.Job)

@@ -170,8 +170,8 @@ func (c *runCondition) atAwaitedVersion() bool {
 	return c.status != nil && c.status.Job.Version == c.version
 }
 
-// current returns the readiness of the awaited version. It is empty if the job has another one.
-func (c *runCondition) current() api.Readiness {
+// readiness returns the readiness of the awaited version. It is empty if the job has another one.
+func (c *runCondition) readiness() api.Readiness {
 	if !c.atAwaitedVersion() {
 		return api.Readiness{}
 	}

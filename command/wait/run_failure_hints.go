@@ -21,8 +21,8 @@ func (m *runMonitor) troubleshoot(ctx context.Context) {
 	noNodes, retrying := false, false
 	for _, job := range cli.SortedKeys(m.jobs) {
 		c := m.jobs[job]
-		noNodes = noNodes || c.current().NoNodes
-		retrying = retrying || c.current().Retrying
+		noNodes = noNodes || c.readiness().NoNodes
+		retrying = retrying || c.readiness().Retrying
 		if c.status != nil {
 			failing = append(failing,
 				show.FailingInstances(api.OnePerSlot(c.status.Allocations, c.version), m.Now())...)
@@ -105,7 +105,7 @@ func (m *runMonitor) noteSlowStart(c *runCondition) {
 	if m.notedSlowStart || m.advised {
 		return
 	}
-	if r := c.current(); r.SlowInstance != "" {
+	if r := c.readiness(); r.SlowInstance != "" {
 		m.notedSlowStart = true
 		m.screen.log(false, fmt.Sprintf("%s may still be starting: it has %s left to become healthy (healthy_deadline). Press Ctrl-C to detach", cli.Printable(r.SlowInstance), cli.Duration(r.SlowTimeLeft)))
 	}

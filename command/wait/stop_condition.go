@@ -106,7 +106,7 @@ func (c *stopCondition) check(now time.Time) outcome {
 	}
 	for _, a := range c.instances() {
 		if !a.Phase.Terminal() {
-			return outcome{hasDeadline: now.Sub(c.since) < c.allowed()}
+			return outcome{hasDeadline: now.Sub(c.since) < c.timeToStop()}
 		}
 	}
 	for _, a := range c.instances() {
@@ -132,8 +132,8 @@ func (c *stopCondition) startedAgain() bool {
 	return c.allocation == ""
 }
 
-// allowed returns how long an orderly stop may take. Tasks that depend on each other stop one after the other.
-func (c *stopCondition) allowed() time.Duration {
+// timeToStop returns how long an orderly stop may take. Tasks that depend on each other stop one after the other.
+func (c *stopCondition) timeToStop() time.Duration {
 	total := time.Minute // for the nodes to hear of the stop, and to report it
 	for _, t := range c.status.Job.Tasks {
 		total += t.TimeToStop()
