@@ -53,7 +53,7 @@ $ cube operator backup restore -recovery-key key.txt -hold cube.snap`,
 				if r.stores.file != "" {
 					return fmt.Errorf("-settings only applies to a backup in a store, but %s would be a file. Use latest, or a name from 'cube operator backup list'", name)
 				}
-				return r.restoreAndResume(ctx, s, cluster, backupFile(ctx, s, cluster, name))
+				return r.restoreAndResume(ctx, s, cluster, &restoreSource{name: name})
 			}
 			if info, err := os.Stat(name); err == nil && !info.IsDir() {
 				return fmt.Errorf("%s could be a stored backup or the file with that name. For the file, use ./%[1]s. For the stored backup, run this command in another directory", name)
@@ -68,7 +68,7 @@ $ cube operator backup restore -recovery-key key.txt -hold cube.snap`,
 					return cli.Failed(err, "finding the latest backup")
 				}
 			}
-			return r.restoreAndResume(ctx, s, cluster, storedBackup(ctx, s, cluster, name))
+			return r.restoreAndResume(ctx, s, cluster, &restoreSource{name: name, stored: true})
 		},
 	}
 }
@@ -97,42 +97,46 @@ func findLatestBackup(ctx context.Context, s *cli.Session, c api.Cluster, in api
 	return b.Name, nil
 }
 
-func storedBackup(ctx context.Context, s *cli.Session, c api.Cluster, name string) restoreSource {
-	return restoreSource{name: name,
-		restore: func(confirm func() error, o api.RestoreOptions) error {
-			err := confirm()
-			if err == nil {
-				defer s.ShowWork(ctx, "downloading the backup and its images")()
-				err = cli.WriteOnce(ctx, s, func(w api.WriteMeta) error { return c.RestoreBackup(ctx, name, o, w) })
-			}
-			if err != nil {
-				return cli.Failed(err, "restoring %q", name)
-			}
-			return nil
-		}}
+// restoreSource is a backup in a file or in a store.
+type restoreSource struct {
+	name   string // a backup's name, a path, or "-" for standard input
+	stored bool
+	body   io.ReadCloser // set by open, unless the backup is in a store
 }
 
-// backupFile returns a source that uploads the file at path, or standard input if path is "-".
-func backupFile(ctx context.Context, s *cli.Session, c api.Cluster, path string) restoreSource {
-	return restoreSource{name: path, once: path == "-",
-		restore: func(confirm func() error, o api.RestoreOptions) (err error) {
-			body := io.NopCloser(s.Stdin)
-			if path != "-" {
-				body, err = cli.OpenFile(path)
-				if err != nil {
-					return cli.Failed(err, "reading backup file %q", path)
-				}
-			}
-			defer body.Close()
-			err = confirm()
-			if err == nil {
-				err = uploadSnapshot(ctx, s, c, body, o)
-			}
-			if err != nil {
-				return cli.Failed(err, "restoring %q", path)
-			}
-			return nil
-		}}
+// open opens the file. The servers read a stored backup themselves.
+func (b *restoreSource) open(s *cli.Session) error {
+	if b.stored {
+		return nil
+	}
+	if b.isStdin() {
+		b.body = io.NopCloser(s.Stdin)
+		return nil
+	}
+	file, err := cli.OpenFile(b.name)
+	if err != nil {
+		return cli.Failed(err, "reading backup file %q", b.name)
+	}
+	b.body = file
+	return nil
+}
+
+func (b *restoreSource) close() {
+	if b.body != nil {
+		b.body.Close()
+	}
+}
+
+func (b *restoreSource) isStdin() bool { return b.name == "-" }
+
+// send asks the servers to restore the backup. Callers must not retry after an unknown outcome: the restore may have
+// succeeded despite the error, so the user has to decide.
+func (b *restoreSource) send(ctx context.Context, s *cli.Session, c api.Cluster, o api.RestoreOptions) error {
+	if !b.stored {
+		return uploadSnapshot(ctx, s, c, b.body, o)
+	}
+	defer s.ShowWork(ctx, "downloading the backup and its images")()
+	return cli.WriteOnce(ctx, s, func(w api.WriteMeta) error { return c.RestoreBackup(ctx, b.name, o, w) })
 }
 
 // uploadSnapshot restores a snapshot. Unless it comes from a pipe, it is sent again if the leader changes meanwhile.

@@ -18,15 +18,6 @@ type restoreFlags struct {
 	options   api.RestoreOptions
 }
 
-// restoreSource is a backup in a file or in a store.
-type restoreSource struct {
-	name string
-	once bool // true if the source can only be read once
-	// restore calls confirm and then sends the request. It must not retry: the restore may have succeeded despite an
-	// error, so the user has to decide.
-	restore func(confirm func() error, o api.RestoreOptions) error
-}
-
 func (r *restoreFlags) declare(f *flag.FlagSet) {
 	f.BoolVar(&r.yes, "yes", false, "Do not ask for confirmation.")
 	f.BoolVar(&r.hold, "hold", false, "Leave the cluster on hold, for 'cube operator resume'.")
@@ -51,9 +42,9 @@ func (r *restoreFlags) prepare(s *cli.Session) (api.Cluster, error) {
 	return cluster, nil
 }
 
-// restoreAndResume asks its one question after the restore, when the nodes have reported.
-func (r *restoreFlags) restoreAndResume(ctx context.Context, s *cli.Session, c api.Cluster, from restoreSource) error {
-	if err := r.restore(s, from, func() error { return r.confirmRestore(ctx, s, c) }); err != nil {
+// restoreAndResume restores the backup. Unless -hold is set, it then waits for the nodes and asks whether to resume.
+func (r *restoreFlags) restoreAndResume(ctx context.Context, s *cli.Session, c api.Cluster, from *restoreSource) error {
+	if err := r.restore(ctx, s, c, from); err != nil {
 		return err
 	}
 	if r.hold {
@@ -68,7 +59,8 @@ func (r *restoreFlags) restoreAndResume(ctx context.Context, s *cli.Session, c a
 	return nil
 }
 
-// confirmRestore only asks if there is a state to lose. It also refuses a script that could not answer later.
+// confirmRestore asks before a restore replaces a state that is on hold. It also refuses a script that has neither -yes
+// nor -hold, because the script could not confirm the resumption later.
 func (r *restoreFlags) confirmRestore(ctx context.Context, s *cli.Session, c api.Cluster) error {
 	if r.yes {
 		return nil
@@ -81,26 +73,59 @@ func (r *restoreFlags) confirmRestore(ctx context.Context, s *cli.Session, c api
 	return s.Confirm(false, "Replace the state that is on hold with this backup?")
 }
 
-// restore restores the source. It prompts if the recovery key is required but missing.
-func (r *restoreFlags) restore(s *cli.Session, from restoreSource, confirm func() error) error {
-	err := from.restore(confirm, r.options)
+// restore restores the backup. If the recovery key is missing, it offers to restore the backup without the key.
+func (r *restoreFlags) restore(ctx context.Context, s *cli.Session, c api.Cluster, from *restoreSource) error {
+	err := r.restoreAsRequested(ctx, s, c, from)
 	withoutKey := r.options.WithoutKey
 	var noKey *api.Error
 	if errors.As(err, &noKey) && noKey.Code == api.CodeConflict {
-		if r.yes || from.once || !s.IsTerminal() {
+		canAsk := !r.yes && s.IsTerminal()
+		if !canAsk || from.isStdin() { // Standard input can only be read once.
 			return cli.Failed(fmt.Errorf("%w. Use -recovery-key, or use -without-recovery-key to restore everything else",
 				noKey), "restoring %q", from.name)
 		}
 		fmt.Fprintf(s.Stdout, "Warning: %s. If you have the key, use -recovery-key.\n", cli.Printable(noKey.Message))
-		err = from.restore(func() error { return s.Confirm(r.yes, "Restore the backup without the key?") },
-			api.RestoreOptions{WithoutKey: true})
+		err = r.restoreWithoutKey(ctx, s, c, from)
 		withoutKey = true
 	}
-	if err == nil {
-		fmt.Fprintf(s.Stdout, "Restored backup %s\n", cli.Printable(from.name))
+	if err != nil {
+		return err
 	}
-	if err == nil && withoutKey {
+	fmt.Fprintf(s.Stdout, "Restored backup %s\n", cli.Printable(from.name))
+	if withoutKey {
 		fmt.Fprintln(s.Stdout, "To restore future backups, you need this cluster's key. Save the output of 'cube operator recovery-key'.")
 	}
-	return err
+	return nil
+}
+
+// restoreAsRequested is the first attempt, with the options from the command line.
+func (r *restoreFlags) restoreAsRequested(ctx context.Context, s *cli.Session, c api.Cluster,
+	from *restoreSource) error {
+	if err := from.open(s); err != nil {
+		return err
+	}
+	defer from.close()
+	if err := r.confirmRestore(ctx, s, c); err != nil {
+		return cli.Failed(err, "restoring %q", from.name)
+	}
+	if err := from.send(ctx, s, c, r.options); err != nil {
+		return cli.Failed(err, "restoring %q", from.name)
+	}
+	return nil
+}
+
+// restoreWithoutKey is the second attempt, after the servers have asked for a recovery key.
+func (r *restoreFlags) restoreWithoutKey(ctx context.Context, s *cli.Session, c api.Cluster,
+	from *restoreSource) error {
+	if err := from.open(s); err != nil {
+		return err
+	}
+	defer from.close()
+	if err := s.Confirm(r.yes, "Restore the backup without the key?"); err != nil {
+		return cli.Failed(err, "restoring %q", from.name)
+	}
+	if err := from.send(ctx, s, c, api.RestoreOptions{WithoutKey: true}); err != nil {
+		return cli.Failed(err, "restoring %q", from.name)
+	}
+	return nil
 }
