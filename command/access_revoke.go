@@ -87,15 +87,19 @@ func printRevocation(s *cli.Session, who string, r *api.Revocation) {
 	for _, g := range r.Remaining {
 		s.Print(cli.Printable(fmt.Sprintf("%s still has the role %s", g.Who, grantText(s, g))) + "\n")
 	}
-	if set, err := api.ParseClaimSet(who); api.IsClaimSet(who) && err == nil && set.IsPerson() {
+	if !api.IsClaimSet(who) {
+		if len(r.Remaining) == 0 {
+			s.Print(cli.Printable(who) + " has no roles left. Jobs keep running\n")
+		}
+		return
+	}
+	if set, err := api.ParseClaimSet(who); err == nil && set.IsPerson() {
 		if len(r.Revoked)+len(r.Tokens) == 0 {
 			s.Print(notSignedIn)
 		}
 		s.Print("A grant for other claims may let them sign in again, unless the provider has disabled their account\n")
-	} else if api.IsClaimSet(who) {
+	} else {
 		s.Print("Grants for other claims may still match the same people or pipelines. See 'cube access list'\n")
-	} else if len(r.Remaining) == 0 {
-		s.Print(cli.Printable(who) + " has no roles left. Jobs keep running\n")
 	}
 }
 

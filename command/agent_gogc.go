@@ -17,7 +17,7 @@ import (
 // tuneGC lets a server's heap grow to three times its live size between garbage collections, unless GOGC is set.
 // Collections slow down requests. GOGC=200 cuts p99 write latency by a third, at the cost of an extra 0.4 GiB on a
 // server with a million instances (website/docs/internals/performance.md). Clients, -dev agents and small machines keep
-// the default to save memory. It also turns off heap sampling where that has no reader.
+// the default to save memory. It also turns off heap sampling unless debugging is enabled.
 func tuneGC(cfg config.Config) {
 	largeServer := cfg.Server.Enabled && !cfg.Dev && sysmem.Limit() > 2<<30
 	if largeServer && os.Getenv("GOGC") == "" {

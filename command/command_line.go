@@ -20,10 +20,16 @@ type commandLine struct {
 // parseCommandLine finds the command that args refer to. Flags after "--" are left to the command.
 func parseCommandLine(commands map[string]cli.Runner, args []string) (line commandLine) {
 	for i, arg := range args {
-		switch {
-		case arg == "--":
+		if arg == "--" {
 			return line
-		case line.setFlag(arg), line.name != "", arg == "":
+		}
+		if line.setFlag(arg) {
+			continue
+		}
+		if line.name != "" || arg == "" {
+			continue
+		}
+		switch {
 		case strings.HasPrefix(arg, "-"):
 			line.misplaced = arg
 		case strings.Contains(arg, " "):

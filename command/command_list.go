@@ -97,7 +97,10 @@ func subcommands(commands map[string]cli.Runner, parent string) []string {
 	var words []string
 	for name := range commands {
 		word, ok := strings.CutPrefix(name, parent)
-		if ok && !strings.Contains(word, " ") && name != hiddenSupervise && name != hiddenEdge {
+		if !ok || strings.Contains(word, " ") {
+			continue
+		}
+		if name != hiddenSupervise && name != hiddenEdge {
 			words = append(words, word)
 		}
 	}

@@ -29,7 +29,10 @@ $ cube deployment list web`,
 				}
 				all, err := cli.QueryList(ctx, s, &read, c, api.CapRead, c.ListDeployments)
 				return slices.DeleteFunc(all, func(d *api.DeploymentView) bool {
-					return (len(args) > 0 && d.Job != args[0]) || (len(args) == 0 && !s.InNamespace(d.Job))
+					if len(args) > 0 {
+						return d.Job != args[0]
+					}
+					return !s.InNamespace(d.Job)
 				}), err
 			}, printDeployments),
 	}

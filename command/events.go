@@ -48,13 +48,14 @@ func (o *eventFlags) request(isSet func(name string) bool) (api.EventRequest, er
 		r.After = &o.since
 	}
 	for t := range strings.SplitSeq(o.topics, ",") {
-		switch topic := api.Topic(strings.TrimSpace(t)); {
-		case topic == "":
-		case !slices.Contains(api.Topics(), topic):
-			return r, fmt.Errorf("invalid topic %q: must be job, deployment, evaluation, allocation or node", t)
-		default:
-			r.Topics = append(r.Topics, topic)
+		topic := api.Topic(strings.TrimSpace(t))
+		if topic == "" {
+			continue
 		}
+		if !slices.Contains(api.Topics(), topic) {
+			return r, fmt.Errorf("invalid topic %q: must be job, deployment, evaluation, allocation or node", t)
+		}
+		r.Topics = append(r.Topics, topic)
 	}
 	return r, nil
 }
@@ -91,8 +92,11 @@ $ cube events -since 4711 -json`,
 			}
 			if request.Job == "" {
 				request.Namespace = s.Flags.Namespace
-			} else if request.Job, err = s.Qualify(request.Job); err != nil {
-				return err
+			} else {
+				request.Job, err = s.Qualify(request.Job)
+				if err != nil {
+					return err
+				}
 			}
 			cluster, err := s.Cluster()
 			if err != nil {
@@ -112,13 +116,20 @@ func (o *eventFlags) show(ctx context.Context, s *cli.Session, cluster api.Clust
 	warned, shown := false, false
 	for {
 		err := cluster.Events(ctx, r, func(b api.EventBatch) error {
-			r.After, warned, shown = &b.Index, false, shown || len(b.Events) > 0
+			r.After = &b.Index
+			warned = false
+			shown = shown || len(b.Events) > 0
 			return o.print(s, b)
 		})
-		if err == nil && !shown && !o.json && !o.follow {
-			s.Print("No matching events in this server's event buffer\n")
+		if !o.follow {
+			noEvents := err == nil && !shown
+			if noEvents && !o.json {
+				s.Print("No matching events in this server's event buffer\n")
+			}
+			return err
 		}
-		if !o.follow || r.After == nil || !api.IsTransient(err) || ctx.Err() != nil {
+		canResume := r.After != nil && api.IsTransient(err)
+		if !canResume || ctx.Err() != nil {
 			return err
 		}
 		if !warned {

@@ -84,14 +84,17 @@ func choosePreview(ctx context.Context, s *cli.Session, cluster api.Cluster, arg
 	return findPreview(all, s.Flags.Namespace, args[0])
 }
 
-// findPreview accepts a namespace, the name that made a preview, or that name behind its parent. selected may be "".
+// findPreview returns the namespace of a preview. name is that namespace, or the name that the preview was created
+// with, which may have the parent as a prefix. selected is the selected namespace, or "".
 func findPreview(all []*api.Namespace, selected, name string) (string, error) {
 	var found []string
 	exists := false
 	for _, n := range all {
 		exists = exists || n.Name == name
 		parent, _ := api.SplitPreview(n.Name)
-		if made, _ := submit.PreviewNamespace(parent, name); made == n.Name && (selected == "" || selected == parent) {
+		made, _ := submit.PreviewNamespace(parent, name)
+		inScope := selected == "" || selected == parent
+		if made == n.Name && inScope {
 			found = append(found, made)
 		}
 	}
@@ -119,7 +122,7 @@ func awaitDeletion(ctx context.Context, s *cli.Session, cluster api.Cluster, nam
 	for start := s.Now(); s.Now().Sub(start) < patience && signal.Pause(ctx, time.Second/2); {
 		n, _, err := cluster.Namespace(ctx, name, api.Query{})
 		switch {
-		case api.CodeOf(err) == api.CodeNotFound, err == nil && (n.Preview == nil || !n.Preview.Deleting):
+		case api.CodeOf(err) == api.CodeNotFound, err == nil && !isBeingDeleted(n):
 			s.Print(fmt.Sprintf("Deleted preview %s\n", name))
 			return nil
 		case err == nil && len(n.Preview.WaitsFor) > 0:
@@ -133,6 +136,8 @@ func awaitDeletion(ctx context.Context, s *cli.Session, cluster api.Cluster, nam
 	s.Print(fmt.Sprintf("Cube goes on deleting the preview. To check, run 'cube namespace status %s'\n", name))
 	return cli.ExitCode(cli.ExitNotPlaced)
 }
+
+func isBeingDeleted(n *api.Namespace) bool { return n.Preview != nil && n.Preview.Deleting }
 
 // describePreview says when a preview ends.
 func describePreview(s *cli.Session, p *api.PreviewStatus) string {

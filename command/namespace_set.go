@@ -118,7 +118,8 @@ func limitFlag(to **int64, parse func(string) (int64, bool), expected string) fu
 
 func parseCoreLimit(text string) (milli int64, ok bool) {
 	cores, err := strconv.ParseFloat(text, 64)
-	return int64(math.Round(cores * 1000)), err == nil && (cores == 0 || (cores >= 0.001 && cores <= math.MaxInt32))
+	inRange := cores >= 0.001 && cores <= math.MaxInt32
+	return int64(math.Round(cores * 1000)), err == nil && (cores == 0 || inRange)
 }
 
 // parseMemoryLimit parses a memory quota. It rejects sizes below 1 MiB, which usually mean that the unit is missing.

@@ -83,7 +83,8 @@ func awaitRoutes(ctx context.Context, c api.Cluster) {
 	defer cancel()
 	for {
 		routes, _, _ := c.ListRoutes(ctx, api.Query{}) // The change has been made, even if this fails.
-		if len(routes) == 0 || show.CountEdges(routes[0], api.EdgeUpdating) == 0 || !signal.Pause(ctx, wait.EdgePoll) {
+		loaded := len(routes) == 0 || show.CountEdges(routes[0], api.EdgeUpdating) == 0
+		if loaded || !signal.Pause(ctx, wait.EdgePoll) {
 			return
 		}
 	}

@@ -19,15 +19,22 @@ type machine struct {
 }
 
 func (m machine) running() bool {
-	return (m.NodeView != nil && m.Connected) || (m.Server != nil && m.Server.Alive)
+	nodeConnected := m.NodeView != nil && m.Connected
+	serverAlive := m.Server != nil && m.Server.Alive
+	return nodeConnected || serverAlive
 }
 
 func (m machine) named(name string) bool {
 	if name == "" {
 		return false
 	}
-	return (m.NodeView != nil && m.Name == name) ||
-		(m.Server != nil && (m.Server.Name == name || m.Server.Address == name))
+	if m.NodeView != nil && m.Name == name {
+		return true
+	}
+	if m.Server == nil {
+		return false
+	}
+	return m.Server.Name == name || m.Server.Address == name
 }
 
 func (m machine) ids() (ids []string) {
@@ -113,14 +120,18 @@ func nodeOfServer(server api.RaftPeer, nodes []*api.NodeView, members []api.Memb
 		announces := func(m api.Member) bool {
 			return m.Role == api.RoleServer && m.ID == server.ID && m.NodeID == n.ID
 		}
+		hasServerAddress := host != "" && n.Address == host
 		// If only the server is dead, the node has since been restarted without it.
-		if host != "" && n.Address == host && (server.Alive || !n.Connected) &&
-			slices.ContainsFunc(members, announces) {
+		outlivedServer := n.Connected && !server.Alive
+		if hasServerAddress && !outlivedServer && slices.ContainsFunc(members, announces) {
 			return n
 		}
+		if n.Name != server.Name || n.Connected != server.Alive {
+			continue
+		}
 		// Any node can claim an external address, so that only counts together with the name.
-		there := n.Address == host || n.Address == "" || (host != "" && n.ExternalAddress() == host)
-		if n.Name == server.Name && there && n.Connected == server.Alive {
+		claimsServerAddress := host != "" && n.ExternalAddress() == host
+		if n.Address == host || n.Address == "" || claimsServerAddress {
 			found = append(found, n)
 		}
 	}

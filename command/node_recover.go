@@ -127,7 +127,9 @@ func (r *machineRecovery) fetchPlan(ctx context.Context, node string) (*api.Node
 // find gets the plan and the machine's roles. A machine that is only a server has an empty plan.
 func (r *machineRecovery) find(ctx context.Context, name string) error {
 	plan, noPlan := r.fetchPlan(ctx, name)
-	if code := api.CodeOf(noPlan); noPlan != nil && code != api.CodeNotFound && code != api.CodeConflict {
+	code := api.CodeOf(noPlan)
+	mayBeServer := code == api.CodeNotFound || code == api.CodeConflict
+	if noPlan != nil && !mayBeServer {
 		return noPlan
 	}
 	all, err := cli.Retry(ctx, r.s, cli.ServersAway, func() ([]machine, error) {
@@ -276,17 +278,24 @@ func (r *machineRecovery) carryOut(ctx context.Context) error {
 	if err := r.releaseLocks(ctx); err != nil {
 		return err
 	}
-	if err := r.noteRemaining(ctx, failures); err != nil || len(r.blocked()) > 0 || r.plan.Removed {
+	if err := r.noteRemaining(ctx, failures); err != nil {
 		return err
+	}
+	if len(r.blocked()) > 0 || r.plan.Removed {
+		return nil
 	}
 	return r.remove(ctx)
 }
 
-// holdReleases keeps a job whose restore has failed from giving up its other data, which would start nothing.
+// holdReleases blocks the releases of each job whose restore has failed. The job could not start anyway, so it should
+// keep its other data.
 func (r *machineRecovery) holdReleases(failures []error) {
 	for i, failure := range slices.Clone(failures) {
+		if failure == nil {
+			continue
+		}
 		for k := range r.plan.Steps {
-			if step := &r.plan.Steps[k]; failure != nil && step.Releases() && step.Job == r.plan.Steps[i].Job {
+			if step := &r.plan.Steps[k]; step.Releases() && step.Job == r.plan.Steps[i].Job {
 				failures[k] = fmt.Errorf("it must stay with volume %s", r.plan.Steps[i].Volume)
 				step.Action = api.RecoverBlocked
 			}
@@ -402,8 +411,11 @@ func (r *machineRecovery) remove(ctx context.Context) (err error) {
 	removal := machineRemoval{force: true, yes: true} // The user has stated that the machine is off.
 	if r.machine.Server == nil {
 		_, err = removal.removeClient(ctx, r.s, r.cluster, r.plan.NodeID)
-	} else if err = r.checkServerLost(ctx); err == nil {
-		err = removal.removeServer(ctx, r.s, r.cluster, r.machine)
+	} else {
+		err = r.checkServerLost(ctx)
+		if err == nil {
+			err = removal.removeServer(ctx, r.s, r.cluster, r.machine)
+		}
 	}
 	if err != nil {
 		return fmt.Errorf("its volumes are recovered, but the machine was not removed: %w", err)

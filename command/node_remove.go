@@ -68,7 +68,8 @@ func (r *machineRemoval) run(ctx context.Context, s *cli.Session, c api.Cluster,
 	if err != nil {
 		return machine{}, err
 	}
-	switch m, err := chooseMachine(all, args[0], r.force); {
+	m, err := chooseMachine(all, args[0], r.force)
+	switch {
 	case err != nil:
 		return m, err
 	case m.Server != nil:

@@ -65,7 +65,8 @@ $ cube node status -self`,
 			}
 			refused := show.ReadRefusedClients(ctx, s, cluster, api.Query{Stale: read.Stale})
 			waiting := show.WaitingText(show.ReadWaitingMachines(ctx, s, cluster, api.Query{Stale: read.Stale}))
-			if len(nodes) == 0 && (len(refused) > 0 || waiting != "") {
+			triedToJoin := len(refused) > 0 || waiting != ""
+			if len(nodes) == 0 && triedToJoin {
 				s.Print("No nodes\n")
 			} else {
 				printNodes(s, read.Format(s), nodes)

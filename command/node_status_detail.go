@@ -197,8 +197,8 @@ func printNodeInstances(s *cli.Session, f cli.Format, allocs []*api.Allocation, 
 	shown, over := allocs, 0
 	if !f.Verbose {
 		shown = slices.DeleteFunc(slices.Clone(allocs), func(a *api.Allocation) bool {
-			return a.Phase.Terminal() && (a.Phase != api.PhaseFailed || a.Desired != api.DesiredRun ||
-				a.ReplacedBy != "")
+			awaitsReplacement := a.Phase == api.PhaseFailed && a.Desired == api.DesiredRun && a.ReplacedBy == ""
+			return a.Phase.Terminal() && !awaitsReplacement
 		})
 		over = len(allocs) - len(shown)
 	}

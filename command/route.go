@@ -200,7 +200,8 @@ func routeTarget(v *api.RouteView) string {
 }
 
 func routeHealth(v *api.RouteView) string {
-	if v.UI || (v.Route != nil && v.Route.Redirect != "") {
+	redirects := v.Route != nil && v.Route.Redirect != ""
+	if v.UI || redirects {
 		return ""
 	}
 	if v.Failure != nil {

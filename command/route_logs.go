@@ -69,7 +69,8 @@ func (r *accessLogReader) run(ctx context.Context, s *cli.Session, name string) 
 	}
 	r.cursors = map[site]string{}
 	requests, err := r.read(ctx, s, cluster, sites, max(r.tail, 1))
-	if err == nil && len(requests) == 0 && !r.follow {
+	noRequests := err == nil && len(requests) == 0
+	if noRequests && !r.follow {
 		fmt.Fprintln(s.Stderr, "No requests yet")
 	}
 	r.print(s, requests[max(0, len(requests)-r.tail):])

@@ -80,13 +80,16 @@ func maintenanceRequest(state, file string) (r api.MaintenanceRequest, _ error) 
 	defer f.Close()
 	page, err := io.ReadAll(io.LimitReader(f, api.MaxMaintenancePage+1))
 	r.Page = string(page)
-	if err == nil {
-		err = r.Check()
+	if err != nil {
+		return r, err
 	}
-	if err == nil && (len(page) == 0 || !utf8.Valid(page)) {
-		err = fmt.Errorf("%s must contain HTML in UTF-8", file)
+	if err := r.Check(); err != nil {
+		return r, err
 	}
-	return r, err
+	if len(page) == 0 || !utf8.Valid(page) {
+		return r, fmt.Errorf("%s must contain HTML in UTF-8", file)
+	}
+	return r, nil
 }
 
 // setMaintenance returns the routes once the edges have loaded the change, so that a script can start its work.
@@ -113,8 +116,12 @@ func setMaintenance(ctx context.Context, s *cli.Session, name string,
 	defer cancel()
 	for {
 		routes, err = siteRoutes(ctx, s, cluster, name)
-		if err != nil || show.CountEdges(routes[0], api.EdgeUpdating) == 0 || !signal.Pause(waiting, wait.EdgePoll) {
+		if err != nil {
 			return routes, err
+		}
+		loaded := show.CountEdges(routes[0], api.EdgeUpdating) == 0
+		if loaded || !signal.Pause(waiting, wait.EdgePoll) {
+			return routes, nil
 		}
 	}
 }
@@ -163,7 +170,13 @@ func siteRoutes(ctx context.Context, s *cli.Session, c api.Cluster, name string)
 		job = api.QualifiedName(api.SplitName(name))
 	}
 	routes = slices.DeleteFunc(routes, func(v *api.RouteView) bool {
-		return v.Route == nil || v.UI || (v.Job != job && (v.Route.Host != target.Host || !s.InNamespace(v.Job)))
+		if v.Route == nil || v.UI {
+			return true
+		}
+		if v.Job == job {
+			return false
+		}
+		return v.Route.Host != target.Host || !s.InNamespace(v.Job)
 	})
 	if err == nil && len(routes) == 0 {
 		err = fmt.Errorf("no route has the host or job %.80q. To list all routes, run 'cube route'", name)

@@ -67,7 +67,10 @@ func waitForRestartLock(ctx context.Context, s *cli.Session, agent *rest.Client,
 	printed := ""
 	for {
 		lock, err := tryRestartLock(ctx, agent)
-		if !api.IsTransient(err) || ctx.Err() != nil || !s.Now().Before(deadline) {
+		if !api.IsTransient(err) {
+			return lock, err
+		}
+		if ctx.Err() != nil || !s.Now().Before(deadline) {
 			return lock, err
 		}
 		if err.Error() != printed {

@@ -93,17 +93,16 @@ func simChanges() []string { return []string{"node-down", "drain", "scale", "run
 // parseSimArgs parses the arguments, which come in pairs.
 func parseSimArgs(ctx context.Context, s *cli.Session, variables *submit.Inputs,
 	args []string) (r api.SimulationRequest, err error) {
-	errorf := func(format string, a ...any) error { return fmt.Errorf(format, a...) }
 	for i := 0; i < len(args); i += 2 {
 		word := args[i]
 		if !slices.Contains(simChanges(), word) {
 			if near := cli.Nearest(word, simChanges()); near != "" {
-				return r, errorf("unknown change %.40q. Did you mean %s?", word, near)
+				return r, fmt.Errorf("unknown change %.40q. Did you mean %s?", word, near)
 			}
-			return r, errorf("unknown change %.40q: must be one of %s", word, strings.Join(simChanges(), ", "))
+			return r, fmt.Errorf("unknown change %.40q: must be one of %s", word, strings.Join(simChanges(), ", "))
 		}
 		if i+1 == len(args) {
-			return r, errorf("missing argument after %s. Example: 'cube sim node-down n3' or 'cube sim scale web=12'",
+			return r, fmt.Errorf("missing argument after %s. Example: 'cube sim node-down n3' or 'cube sim scale web=12'",
 				word)
 		}
 		arg, what := args[i+1], api.Assumption{}
@@ -114,9 +113,9 @@ func parseSimArgs(ctx context.Context, s *cli.Session, variables *submit.Inputs,
 			what.Drain = arg
 		case "scale":
 			at := strings.LastIndexByte(arg, '=')
-			count, err := strconv.Atoi(arg[at+1:])
-			if at < 1 || err != nil || count < 0 || count > api.MaxTaskInstances {
-				return r, errorf("invalid scale %.80q: use a name and a count from 0 to %d, such as web=12", arg,
+			count, ok := parseInstanceCount(arg[at+1:])
+			if at < 1 || !ok {
+				return r, fmt.Errorf("invalid scale %.80q: use a name and a count from 0 to %d, such as web=12", arg,
 					api.MaxTaskInstances)
 			}
 			job, task := cli.SplitName(arg[:at])

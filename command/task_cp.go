@@ -102,7 +102,8 @@ func (c *fileCopy) parse(source, destination string) error {
 // splitRemotePath splits [namespace:]job[/task]:path. The name is empty for a local path.
 func splitRemotePath(arg string) (name, path string) {
 	name, path, found := strings.Cut(arg, ":")
-	if !found || strings.IndexAny(arg, "./") == 0 || filepath.VolumeName(arg) != "" {
+	startsLikePath := strings.IndexAny(arg, "./") == 0 || filepath.VolumeName(arg) != ""
+	if !found || startsLikePath {
 		return "", arg
 	}
 	if job, rest, ok := strings.Cut(path, ":"); ok && strings.IndexAny(path, "./") != 0 {

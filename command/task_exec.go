@@ -126,13 +126,17 @@ $ cube task exec -i shop/db -- psql < dump.sql`,
 var errNoCommand = errors.New("missing argument: this command requires <name> -- <command>")
 
 func (o *execFlags) check(command []string) error {
-	switch {
-	case o.noTTY && (o.tty || o.both):
+	wantsTTY := o.tty || o.both
+	if o.noTTY && wantsTTY {
 		return errors.New("-T cannot be combined with -t")
-	case o.fresh:
-	case o.memory > 0 || o.write || o.entrypoint != "":
+	}
+	if o.fresh {
+		return nil
+	}
+	if o.memory > 0 || o.write || o.entrypoint != "" {
 		return errors.New("-memory, -write and -entrypoint require -fresh")
-	case len(command) == 0:
+	}
+	if len(command) == 0 {
 		return errNoCommand
 	}
 	return nil
@@ -141,15 +145,24 @@ func (o *execFlags) check(command []string) error {
 // execTarget returns the allocation to run the command in. It also sets the flags that others imply.
 func execTarget(ctx context.Context, s *cli.Session, cluster api.Cluster, t submit.Target, o *execFlags,
 	command []string) (*api.Allocation, error) {
-	_, typed := cli.TerminalOf(s.Stdin)
-	interactive := o.fresh || (t.Local && !o.stdin && !o.tty)
-	o.stdin = o.stdin || o.both || o.noTTY || interactive
-	// A terminal would garble output that goes to a file.
-	o.tty = o.tty || o.both || (interactive && !o.noTTY && typed && s.IsTerminal())
+	_, stdinIsTerminal := cli.TerminalOf(s.Stdin)
+	choseStreams := o.stdin || o.tty
+	interactive := o.fresh || (t.Local && !choseStreams)
+	if o.both {
+		o.stdin = true
+		o.tty = true
+	}
+	if o.noTTY || interactive {
+		o.stdin = true
+	}
+	if interactive && !o.noTTY {
+		// A terminal would garble output that goes to a file.
+		o.tty = o.tty || (stdinIsTerminal && s.IsTerminal())
+	}
 	switch {
 	case !o.fresh:
 		return instanceFor(ctx, s, cluster, t.Name, o.instance, ". To run the command in a new container, add -fresh")
-	case o.tty && !typed: // Find out before an instance is stopped.
+	case o.tty && !stdinIsTerminal: // Find out before an instance is stopped.
 		return nil, errNoTerminal()
 	}
 	return freshTarget(ctx, s, cluster, t, o, command)
@@ -167,7 +180,8 @@ func freshTarget(ctx context.Context, s *cli.Session, cluster api.Cluster, t sub
 		return nil, errNoCommand
 	}
 	own, err := status.Job.CheckConsole(&api.ConsoleRequest{Task: task})
-	if err == nil && len(command) == 0 && !o.write && own.Count > 0 && len(own.WrittenHostPaths()) > 0 {
+	besideService := err == nil && !o.write && own.Count > 0
+	if besideService && len(command) == 0 && len(own.WrittenHostPaths()) > 0 {
 		return nil, errors.New("the service's program would run twice on the same files: name a command, or add -write")
 	}
 	return openConsole(ctx, s, cluster, t.Name, o)
@@ -214,11 +228,14 @@ func execInInstance(ctx context.Context, s *cli.Session, cluster api.Cluster, a 
 	}
 	signals.started.Store(true)
 	code, err = p.Run(ctx, conn)
-	if err == nil && (code < 0 || code > 255) {
+	if err != nil {
+		return code, err
+	}
+	if code < 0 || code > 255 {
 		// Exit codes are truncated to 8 bits, so 256 would look like success.
 		return -1, fmt.Errorf("the node reported invalid exit code %d", code)
 	}
-	return code, err
+	return code, nil
 }
 
 func errNoTerminal() error {

@@ -12,7 +12,7 @@ import (
 	"cube/command/show"
 )
 
-// placementWait is how long a console waits for room. It waits for the scheduler for as long as that takes.
+// placementWait is how long a console waits for capacity. There is no limit while its evaluation is pending.
 const placementWait = 5 * time.Second
 
 // openConsole prepares a fresh container for 'cube task exec -fresh' and returns its allocation. The container starts
@@ -68,7 +68,9 @@ func awaitConsole(ctx context.Context, s *cli.Session, cluster api.Cluster, name
 		if console.OneOff.Exclusive && writerIsStopping(ctx, cluster, console) {
 			giveUp = s.Now().Add(placementWait)
 		}
-		if e := status.Evaluation; e != nil && e.Status != api.EvalPending && !s.Now().Before(giveUp) {
+		e := status.Evaluation
+		evaluated := e != nil && e.Status != api.EvalPending
+		if evaluated && !s.Now().Before(giveUp) {
 			return nil, api.Errorf(api.CodeConflict, "no node can run the container: %s",
 				show.ExplanationLine(e.Explanations))
 		}
@@ -103,10 +105,9 @@ func explainConsole(s *cli.Session, console, parent *api.Job) {
 		fmt.Fprintln(s.Stderr, "New runs wait while the command can write to the job's volumes")
 	case o.Exclusive:
 		fmt.Fprintf(s.Stderr, "%s stays stopped while the command can write to its volumes\n", instance)
-	case volumes == "":
-	case parent.Type.Completes():
+	case volumes != "" && parent.Type.Completes():
 		fmt.Fprintf(s.Stderr, "Volume %s is read-only, because the job is running\n", volumes)
-	default:
+	case volumes != "":
 		fmt.Fprintf(s.Stderr, "Volume %s is read-only, because %s is using it. To write to it, leave out -fresh, or add -write to stop that instance meanwhile\n", volumes, instance)
 	}
 }

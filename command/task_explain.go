@@ -48,11 +48,13 @@ $ cube task explain -eval 6265b573`,
 			f.BoolVar(&read.Stale, "stale", false, "With -eval or -evals, allow any server to answer.")
 		},
 		Run: func(ctx context.Context, s *cli.Session, args []string) error {
-			switch {
-			case evaluation != "" && (len(args) > 0 || evaluations || node != ""):
-				return errors.New("-eval cannot be combined with a name, -evals or -node")
-			case evaluation != "":
+			if evaluation != "" {
+				if len(args) > 0 || evaluations || node != "" {
+					return errors.New("-eval cannot be combined with a name, -evals or -node")
+				}
 				return explainEvaluation(ctx, s, &read, evaluation)
+			}
+			switch {
 			case evaluations && node != "":
 				return errors.New("-evals cannot be combined with -node")
 			case evaluations:
@@ -143,7 +145,8 @@ func statusPhrase(status string) string {
 
 func printDiagnosis(s *cli.Session, f cli.Format, d *api.JobDiagnosis, oneNode bool) {
 	instances := show.RunningOf(&d.Summary) + " instances running"
-	if d.Summary.Type.Completes() && d.Summary.Desired > 1 && d.Summary.Counts.Complete > 0 {
+	isArray := d.Summary.Type.Completes() && d.Summary.Desired > 1
+	if isArray && d.Summary.Counts.Complete > 0 {
 		instances = show.ArrayProgress(&d.Summary)
 	}
 	s.Print(cli.Printable(fmt.Sprintf("Job %q version %d %s: %s", d.Job, d.Summary.Version,
@@ -152,8 +155,9 @@ func printDiagnosis(s *cli.Session, f cli.Format, d *api.JobDiagnosis, oneNode b
 		submitted := fmt.Sprintf("Version %d was submitted %s", d.Summary.Version, f.Ago(d.MadeAt))
 		s.Print(cli.Printable(submitted+createdBy(d)) + "\n")
 	}
-	if r := d.Deployment; r != nil && r.Status != api.DeploymentSuccessful && !d.Summary.Stopped {
-		s.Print(cli.Printable("Deployment "+deploymentText(r)) + "\n")
+	unsuccessful := d.Deployment != nil && d.Deployment.Status != api.DeploymentSuccessful
+	if unsuccessful && !d.Summary.Stopped {
+		s.Print(cli.Printable("Deployment "+deploymentText(d.Deployment)) + "\n")
 	}
 	for _, line := range evaluationLines(f, d) {
 		s.Print(cli.Printable(line) + "\n")

@@ -61,7 +61,8 @@ type formatter struct {
 // path formats a file, all files in a directory, or standard input.
 func (o *formatter) path(path string) error {
 	info, err := os.Stat(path)
-	if path == "-" || err != nil || !info.IsDir() {
+	isDir := err == nil && info.IsDir()
+	if path == "-" || !isDir {
 		return o.file(submit.NamedSource(path)) // If Stat failed, o.file will hit the same error and report it.
 	}
 	found, err := filepath.Glob(filepath.Join(path, "*.hcl"))

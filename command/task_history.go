@@ -70,8 +70,12 @@ func findVersion(history []*api.Revision, text string) ([]*api.Revision, error) 
 		at = 0
 	case api.VersionPrevious:
 		at = slices.IndexFunc(history, func(r *api.Revision) bool {
-			now := history[0].Job
-			return r != history[0] && !(now.IsRestart() && r.Job.Version >= now.Restarted.Of)
+			if r == history[0] {
+				return false
+			}
+			// A restart repeats a version, so the previous version is the one before the original.
+			current := history[0].Job
+			return !current.IsRestart() || r.Job.Version < current.Restarted.Of
 		})
 	default:
 		at = slices.IndexFunc(history, func(r *api.Revision) bool {

@@ -50,10 +50,12 @@ $ cube task logs -alloc 3afe8858`,
 			f.Var((*cli.SlotFlag)(&instance), "instance", "Show only the instance with this `number`.")
 		},
 		Run: func(ctx context.Context, s *cli.Session, args []string) error {
+			selectsByJob := len(args) > 0 || release || instance >= 0
+			needsJob := o.grep != "" || o.until != "" || o.json
 			switch {
-			case allocation != "" && (len(args) > 0 || release || instance >= 0):
+			case allocation != "" && selectsByJob:
 				return errors.New("-alloc cannot be combined with a name, -instance or -release")
-			case allocation != "" && (o.grep+o.until != "" || o.json):
+			case allocation != "" && needsJob:
 				return errors.New("-grep, -until and -json need a job's name instead of -alloc")
 			}
 			request, err := o.request(s.Now())
@@ -117,7 +119,8 @@ func streamLogs(ctx context.Context, cluster api.Cluster, r logmerge.Request, gr
 	hasEnded := func(a *api.Allocation) bool {
 		return a.Restarts > 0 || (a.Phase.Terminal() && !a.FinishedAt.Before(r.Since))
 	}
-	if (r.Tail < 0 || r.Tail > defaultLogTail) && slices.ContainsFunc(reader.Instances(), hasEnded) {
+	longTail := r.Tail < 0 || r.Tail > defaultLogTail
+	if longTail && slices.ContainsFunc(reader.Instances(), hasEnded) {
 		out.Notify(logmerge.Notice{Kind: logmerge.NoticeArchived,
 			Message: "Only a search has all lines of the containers that have ended"})
 	}
@@ -125,7 +128,7 @@ func streamLogs(ctx context.Context, cluster api.Cluster, r logmerge.Request, gr
 	return reader.Run(ctx, out)
 }
 
-// searchLogs says what is missing after the lines, where it doesn't scroll out of sight.
+// searchLogs prints the lines that a search finds. Notices about missing lines come last, so that they stay visible.
 func searchLogs(ctx context.Context, cluster api.Cluster, q api.LogSearch, task string, slot int,
 	out *logPrinter) (err error) {
 	q.Task = task

@@ -125,8 +125,9 @@ func portNumber(ports []api.PortBinding, port string) (uint16, error) {
 		return uint16(n), nil
 	}
 	var labels []string
+	useOnlyPort := port == "" && len(ports) == 1
 	for _, p := range ports {
-		if p.Label == port || (port == "" && len(ports) == 1) {
+		if p.Label == port || useOnlyPort {
 			return uint16(cmp.Or(p.To, p.Host)), nil
 		}
 		labels = append(labels, p.Label)

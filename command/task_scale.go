@@ -39,11 +39,11 @@ $ cube task scale worker=2`,
 				equals := strings.LastIndex(name, "=")
 				name, number = name[:max(equals, 0)], name[equals+1:]
 			}
-			count, err := strconv.Atoi(number)
+			count, ok := parseInstanceCount(number)
 			if name == "" {
 				return errors.New("missing argument: this command requires <name> <count>")
 			}
-			if err != nil || count < 0 || count > api.MaxTaskInstances {
+			if !ok {
 				return fmt.Errorf("count must be between 0 and %d, got %.40q", api.MaxTaskInstances, number)
 			}
 			cluster, err := s.Cluster()
@@ -62,4 +62,13 @@ $ cube task scale worker=2`,
 				})
 		},
 	}
+}
+
+// parseInstanceCount parses a number from 0 to api.MaxTaskInstances.
+func parseInstanceCount(text string) (count int, ok bool) {
+	count, err := strconv.Atoi(text)
+	if err != nil {
+		return 0, false
+	}
+	return count, count >= 0 && count <= api.MaxTaskInstances
 }

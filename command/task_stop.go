@@ -71,7 +71,7 @@ some instances did not stop in time.` + submit.InProjectHelp +
 
 // isOnlyTask reports whether a task is the same as its job, as with a task block at the top of a file.
 func isOnlyTask(ctx context.Context, cluster api.Cluster, job, task string) bool {
-	status, _ := cli.JobIfAny(ctx, cluster, job) // The stop reports it.
+	status, _ := cli.JobIfAny(ctx, cluster, job) // The request to stop the job reports any error.
 	return task == api.ShortName(job) && status != nil && len(status.Job.Tasks) == 1
 }
 

@@ -171,7 +171,8 @@ func (d *topData) instanceTable(f cli.Format, used show.Usage, p topScope) *topT
 	// When listing a job's instances, the servers return each slot's current instance first.
 	seen := map[api.SlotKey]bool{}
 	for _, a := range d.Instances {
-		if a.Phase.Terminal() && (p.job == "" || seen[a.SlotKey()]) {
+		currentInSlot := p.job != "" && !seen[a.SlotKey()]
+		if a.Phase.Terminal() && !currentInSlot {
 			continue
 		}
 		seen[a.SlotKey()] = true

@@ -61,10 +61,11 @@ func (o *uiOptions) declare(f *flag.FlagSet) {
 
 // page validates the options and returns the path to open.
 func (o *uiOptions) page(args []string) (string, error) {
+	choosesPage := len(args) > 0 || o.node != ""
 	switch {
 	case len(args) > 0 && o.node != "":
 		return "", errors.New("-node cannot be combined with a job")
-	case o.code && (len(args) > 0 || o.node != "" || o.port != 0):
+	case o.code && (choosesPage || o.port != 0):
 		return "", errors.New("-code cannot be combined with a job, -node or -port")
 	case o.port < 0 || o.port > 65535:
 		return "", fmt.Errorf("-port must be between 1 and 65535, got %d", o.port)
@@ -129,8 +130,10 @@ func showLink(ctx context.Context, s *cli.Session, o uiOptions, address, page st
 	fmt.Fprintf(s.Stderr, "This link signs you in as %s. It can be used once and expires in %s:\n",
 		cli.Printable(code.Name), cli.Duration(lifetime))
 	fmt.Fprintln(s.Stdout, cli.Printable(link))
+	if o.print {
+		return
+	}
 	switch {
-	case o.print:
 	case !s.HasDisplay():
 		fmt.Fprintln(s.Stderr, cli.Printable(cli.RemoteBrowserHint(address, code.UI)))
 	case s.Getenv("SUDO_USER") != "":

@@ -203,7 +203,8 @@ func (u *uninstaller) describeData(named bool) (lines []string) {
 
 func (u *uninstaller) printResult(s *cli.Session) {
 	s.Print("Removed Cube from this machine\n")
-	if u.Server && !u.last && u.leaving == nil {
+	mayStillBeListed := !u.last && u.leaving == nil
+	if u.Server && mayStillBeListed {
 		s.Print("If the cluster still lists the server, run this on another one: cube node remove NAME\n")
 	}
 	if u.Client && !u.last {

@@ -63,22 +63,32 @@ func changeVolume[R, T any](ctx context.Context, s *cli.Session, c api.Cluster, 
 func volumesMeant(all []*api.VolumeView, namespace, name, node string) (names []string) {
 	asked, _ := api.AskedVolume(namespace, name) // An invalid name matches nothing.
 	for _, v := range all {
-		switch {
-		case v.NodeName != node && !strings.HasPrefix(v.NodeID, node):
-		case (v.Name == name || v.Name == asked.Name) &&
-			(namespace == "" || usableIn(v, namespace)):
+		onNode := v.NodeName == node || strings.HasPrefix(v.NodeID, node)
+		if !onNode {
+			continue
+		}
+		hasName := v.Name == name || v.Name == asked.Name
+		if hasName && visibleIn(v, namespace) {
 			return []string{v.Name}
-		case v.Label.Source == name && usableIn(v, cmp.Or(namespace, api.DefaultNamespace)):
+		}
+		if v.Label.Source == name && usableIn(v, cmp.Or(namespace, api.DefaultNamespace)) {
 			names = append(names, v.Name)
 		}
 	}
 	return slices.Compact(names)
 }
 
+// visibleIn is like usableIn, but an empty namespace selects all volumes.
+func visibleIn(v *api.VolumeView, namespace string) bool {
+	return namespace == "" || usableIn(v, namespace)
+}
+
 // usableIn reports whether the namespace is allowed to use the volume or already has data stored there.
 func usableIn(v *api.VolumeView, namespace string) bool {
-	return (!v.Gone && v.Namespaces.Allows(namespace)) ||
-		slices.ContainsFunc(v.Trash, func(t api.TrashedCopy) bool { return t.Namespaces.Allows(namespace) }) ||
+	if !v.Gone && v.Namespaces.Allows(namespace) {
+		return true
+	}
+	return slices.ContainsFunc(v.Trash, func(t api.TrashedCopy) bool { return t.Namespaces.Allows(namespace) }) ||
 		slices.ContainsFunc(v.Bindings, func(b api.VolumeBinding) bool { return api.NamespaceOf(b.Job) == namespace })
 }
 

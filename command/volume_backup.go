@@ -228,9 +228,13 @@ func printLogPeriods(s *cli.Session, f cli.Format, backups []api.VolumeBackup) {
 	t.NoTruncate = []string{"Volume", "Instance", "From", "To"}
 	local := func(t time.Time) string { return t.In(f.Now.Location()).Format(time.DateTime) }
 	for i, b := range backups {
-		if !b.LogUntil.IsZero() && !b.Foreign && !slices.ContainsFunc(backups[i+1:], func(o api.VolumeBackup) bool {
+		if b.LogUntil.IsZero() || b.Foreign {
+			continue
+		}
+		samePeriod := func(o api.VolumeBackup) bool {
 			return o.Volume == b.Volume && o.Instance == b.Instance && o.To == b.To && o.LogUntil.Equal(b.LogUntil)
-		}) {
+		}
+		if !slices.ContainsFunc(backups[i+1:], samePeriod) {
 			t.Add(b.Volume, b.Instance, local(api.Earliest(b.LogSince.Add(time.Second), b.LogUntil)), local(b.LogUntil),
 				b.To)
 		}
@@ -307,9 +311,9 @@ func (o *backupGetFlags) download(ctx context.Context, s *cli.Session, c api.Clu
 	}
 	d := &backupDownload{s: s, volume: name, printed: s.Now(), sum: sha256.New()}
 	d.open = func() (io.ReadCloser, error) {
-		return cli.Retry(ctx, s, func(err error, try int) bool {
-			return cli.ShouldRetryWrite(err, try) || (d.size > 0 && cli.ServersAway(err, try))
-		}, func() (io.ReadCloser, error) { return c.ReadVolumeBackup(ctx, name, o.VolumeBackupSelector, o.Path) })
+		return cli.Retry(ctx, s, d.shouldRetry, func() (io.ReadCloser, error) {
+			return c.ReadVolumeBackup(ctx, name, o.VolumeBackupSelector, o.Path)
+		})
 	}
 	return d.copyTo(s.Stdout)
 }
@@ -353,7 +357,8 @@ func noteUnusedLog(ctx context.Context, s *cli.Session, c api.Cluster, name stri
 }
 
 func printUnusedLog(s *cli.Session, of api.VolumeBackupSelector, b *api.VolumeBackup) {
-	if of.Backup != "latest" && of.At.IsZero() && !b.LogUntil.IsZero() {
+	usesLog := of.Backup == "latest" || !of.At.IsZero()
+	if !usesLog && !b.LogUntil.IsZero() {
 		fmt.Fprintf(s.Stderr, "Warning: this leaves out the database's log since backup %.8s. To get all of it, add -at %s\n",
 			cli.Printable(b.ID), b.LogUntil.UTC().Format(time.RFC3339Nano))
 	}
@@ -374,6 +379,14 @@ type backupDownload struct {
 	sum     hash.Hash // of those bytes
 	resumed int64     // the size at the last interruption
 	printed time.Time
+}
+
+// shouldRetry also waits for unreachable servers once the output has begun.
+func (d *backupDownload) shouldRetry(err error, try int) bool {
+	if cli.ShouldRetryWrite(err, try) {
+		return true
+	}
+	return d.size > 0 && cli.ServersAway(err, try)
 }
 
 func (d *backupDownload) copyTo(w io.Writer) (err error) {
@@ -410,7 +423,8 @@ func (d *backupDownload) Read(p []byte) (int, error) {
 	n, err := d.body.Read(p)
 	d.size += int64(n)
 	d.sum.Write(p[:n])
-	if err != nil && err != io.EOF && d.size > d.resumed { // Damage ends every attempt at the same place.
+	interrupted := err != nil && err != io.EOF
+	if interrupted && d.size > d.resumed { // Require progress, because a damaged backup always fails at the same place.
 		err = d.resume()
 	}
 	if err != nil && err != io.EOF {

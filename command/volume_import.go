@@ -105,9 +105,10 @@ func (v *volumeImport) run(ctx context.Context, name string, to api.VolumeLocati
 		v.abandon(ctx, m, move)
 		return fmt.Errorf("%w. Nothing was changed", err)
 	}
-	switch err := wait.ForVolumeMove(ctx, m, v.cluster, move); {
-	case err != nil:
+	if err := wait.ForVolumeMove(ctx, m, v.cluster, move); err != nil {
 		return err
+	}
+	switch {
 	case move.Failure != "":
 		return fmt.Errorf("%s. Nothing was changed", move.Failure)
 	case !move.Ended():

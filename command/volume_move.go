@@ -95,7 +95,8 @@ func moveVolumes(ctx context.Context, s *cli.Session, cluster api.Cluster, o *vo
 			}
 			return cluster.MoveVolume(ctx, name, o.VolumeMoveRequest, w)
 		})
-		if err != nil && len(moves) > 0 && !o.cancel {
+		othersMoving := len(moves) > 0 && !o.cancel
+		if err != nil && othersMoving {
 			err = fmt.Errorf("%w. The volumes before it are still moving: to keep them together, run 'cube volume move -cancel %s'", err, strings.Join(names[:len(moves)], " "))
 		}
 		if err != nil {
@@ -111,7 +112,8 @@ func moveVolumes(ctx context.Context, s *cli.Session, cluster api.Cluster, o *vo
 	ctx, stop := s.Interrupt(ctx)
 	defer stop()
 	var result error
-	for i := 0; i < len(moves) && !o.cancel && !o.detach; i++ {
+	waits := !o.cancel && !o.detach
+	for i := 0; waits && i < len(moves); i++ {
 		if err := wait.ForVolumeMove(ctx, m, cluster, moves[i]); err != nil {
 			return cli.Failed(err, "reading move status for volume %q", names[i])
 		}

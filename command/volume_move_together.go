@@ -23,9 +23,12 @@ func checkMovedTogether(ctx context.Context, cluster api.Cluster, r api.VolumeMo
 		}
 	}
 	for _, v := range all {
-		from := !isOn(v, r.To) && isOn(v, r.From)
+		atSource := !isOn(v, r.To) && isOn(v, r.From)
+		if !atSource || !slices.Contains(names, v.Name) {
+			continue
+		}
 		for _, c := range v.Claims {
-			if from && slices.Contains(names, v.Name) && c.Access != api.AccessMultiReader {
+			if c.Access != api.AccessMultiReader {
 				moving[c.Allocation] = true
 			}
 		}
@@ -39,7 +42,7 @@ func checkMovedTogether(ctx context.Context, cluster api.Cluster, r api.VolumeMo
 	return leftBehind(all, moving, r.To, names)
 }
 
-// isOn keeps a node with a name such as db from matching the ID of another.
+// isOn reports whether the volume is on the node. A node name such as db must not match the ID of another node.
 func isOn(v *api.VolumeView, node string) bool {
 	return api.VolumeLocation{Node: node}.Matches(v.NodeID, v.NodeName)
 }
@@ -47,8 +50,11 @@ func isOn(v *api.VolumeView, node string) bool {
 // checkDestination returns an error if the node would refuse one of several volumes. It only sees one at a time.
 func checkDestination(all []*api.VolumeView, to string, names []string) error {
 	for _, v := range all {
+		if !slices.Contains(names, v.Name) || !isOn(v, to) {
+			continue
+		}
 		configured := v.Made == nil && !v.Gone && v.NodeStatus == api.NodeReady
-		if configured && slices.Contains(names, v.Name) && len(v.Bindings) == 0 && isOn(v, to) {
+		if configured && len(v.Bindings) == 0 {
 			return api.Errorf(api.CodeConflict, "node %s has a directory %s in its configuration: choose another node", v.NodeName, v.Name)
 		}
 	}
@@ -60,12 +66,15 @@ func checkWholeJobs(ctx context.Context, cluster api.Cluster, all []*api.VolumeV
 	names []string) error {
 	moved, left := map[string]bool{}, map[string][]string{} // by job
 	for _, v := range all {
-		if v.Move != nil || v.NodeStatus != api.NodeReady || isOn(v, r.To) {
+		movable := v.Move == nil && v.NodeStatus == api.NodeReady
+		if !movable || isOn(v, r.To) {
 			continue
 		}
 		for _, b := range v.Bindings {
+			if b.Use.Unused {
+				continue
+			}
 			switch {
-			case b.Use.Unused:
 			case slices.Contains(names, v.Name):
 				moved[b.Job] = true
 			case !slices.Contains(left[b.Job], v.Name):
@@ -93,9 +102,11 @@ func checkWholeJobs(ctx context.Context, cluster api.Cluster, all []*api.VolumeV
 // leftBehind returns an error if any allocation being moved writes to a volume that is not part of the move.
 func leftBehind(all []*api.VolumeView, moving map[string]bool, to string, names []string) error {
 	for _, v := range all {
-		stays := !slices.Contains(names, v.Name) && v.Move == nil
+		if slices.Contains(names, v.Name) || v.Move != nil {
+			continue
+		}
 		for _, c := range v.Claims {
-			if stays && moving[c.Allocation] && c.Access != api.AccessMultiReader {
+			if moving[c.Allocation] && c.Access != api.AccessMultiReader {
 				return api.Errorf(api.CodeConflict, "%s also writes to volume %s. To move the volumes together, run 'cube volume move -from %s -to %s %s %s'", c.Name, v.Name, v.NodeName, to,
 					strings.Join(names, " "), v.Name)
 			}

@@ -44,7 +44,8 @@ job, use 'cube volume handover'.`,
 				return
 			}
 			effect := released(v)
-			if len(v.Bindings) == 0 || (v.NodeStatus == api.NodeReady && !v.Gone && v.Problem == nil) {
+			intact := v.NodeStatus == api.NodeReady && !v.Gone && v.Problem == nil
+			if len(v.Bindings) == 0 || intact {
 				effect = "the directory keeps its files, and belongs to no job"
 			}
 			s.Print(cli.Printable("Released volume "+v.Name+" on node "+show.VolumeNode(v)+": "+effect) + "\n")

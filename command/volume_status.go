@@ -36,7 +36,7 @@ Shows a volume and the instances that use it. If multiple nodes have a volume wi
 			})
 			found := slices.DeleteFunc(all, func(v *api.VolumeView) bool {
 				named := v.Name == name || v.Label.Source == name
-				return !named || (namespace != "" && !usableIn(v, namespace))
+				return !named || !visibleIn(v, namespace)
 			})
 			if err == nil && len(found) == 0 {
 				err = api.Errorf(api.CodeNotFound, "volume %q not found", args[0])
