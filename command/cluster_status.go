@@ -40,14 +40,15 @@ func printCluster(s *cli.Session, f cli.Format, c *api.ClusterStatus) {
 	b.Add("Servers", "%s", serversLine(c))
 	b.Add("Nodes", "%s", nodesLine(&c.Nodes))
 	b.Add("Jobs", "%s",
-		counts([]labeledCount{{c.Jobs.Running, "running"}, {c.Jobs.Starting, "starting"}, {c.Jobs.Pending, "pending"},
+		countsText([]labeledCount{{c.Jobs.Running, "running"}, {c.Jobs.Starting, "starting"},
+			{c.Jobs.Pending, "pending"},
 			{c.Jobs.Degraded, "degraded"}, {c.Jobs.Unhealthy, "unhealthy"},
 			{c.Jobs.Updating, "updating"}, {c.Jobs.UpdateStuck, "with a stuck update"},
 			{c.Jobs.UpdateFailed, "with a failed update"},
 			{c.Jobs.Failed, "failed"}, {c.Jobs.Complete, "complete"}, {c.Jobs.Waiting, "waiting"},
 			{c.Jobs.Stopped, "stopped"}}))
 	b.Add("Instances", "%s",
-		counts([]labeledCount{{c.Phases.Running, "running"}, {c.Phases.Unknown, "unknown"},
+		countsText([]labeledCount{{c.Phases.Running, "running"}, {c.Phases.Unknown, "unknown"},
 			{c.Phases.Preparing + c.Phases.Pending, "starting or restarting"},
 			{c.Phases.Queued, "queued or not placed"}, {c.Phases.Failed, "failed"}}))
 	for _, t := range c.Backups {
@@ -146,7 +147,8 @@ func backupLine(f cli.Format, t api.BackupTarget) string {
 }
 
 func nodesLine(n *api.NodeCounts) string {
-	line := counts([]labeledCount{{n.Ready, "ready"}, {n.Ineligible, "ineligible"}, {n.Initializing, "initializing"},
+	line := countsText([]labeledCount{{n.Ready, "ready"}, {n.Ineligible, "ineligible"},
+		{n.Initializing, "initializing"},
 		{n.Unhealthy, "unhealthy"}, {n.Down, "down"}})
 	if n.Disconnected > 0 {
 		line += fmt.Sprintf(" (%d disconnected)", n.Disconnected)
@@ -159,8 +161,8 @@ type labeledCount struct {
 	label string
 }
 
-// counts formats the nonzero counts, such as "3 running, 1 pending".
-func counts(all []labeledCount) string {
+// countsText formats the nonzero counts, such as "3 running, 1 pending".
+func countsText(all []labeledCount) string {
 	var parts []string
 	for _, c := range all {
 		if c.n > 0 {

@@ -74,7 +74,7 @@ func (r *machineRecovery) run(ctx context.Context, s *cli.Session, c api.Cluster
 		ctx, stop := r.s.Interrupt(ctx)
 		defer stop()
 		if err := r.carryOut(ctx); ctx.Err() != nil {
-			return fmt.Errorf("interrupted, but restores that have begun continue. To finish, run %s", r.repeatCommand())
+			return fmt.Errorf("interrupted, but restores that have begun continue. To finish, run %s", r.retryCommand())
 		} else if err != nil {
 			return err
 		}
@@ -108,7 +108,7 @@ func (r *machineRecovery) awaitDatabases(ctx context.Context) (err error) {
 	return err
 }
 
-func (r *machineRecovery) repeatCommand() string {
+func (r *machineRecovery) retryCommand() string {
 	return fmt.Sprintf("'cube node recover %.8s'", r.plan.NodeID)
 }
 
@@ -220,7 +220,7 @@ func (r *machineRecovery) printBlocked() {
 	if !r.plan.Removed {
 		r.s.Print(cli.Printable(r.plan.NodeName) + " stays in the cluster. ")
 	}
-	r.s.Print("To go on after that, run " + r.repeatCommand() + "\n")
+	r.s.Print("To go on after that, run " + r.retryCommand() + "\n")
 }
 
 // ask gets the consent for all steps, from the flags or with one question.

@@ -272,7 +272,7 @@ func printDevices(s *cli.Session, f cli.Format, n *api.NodeView) {
 	t.NoTruncate, t.Optional = []string{"ID"}, []string{"Attributes"}
 	for _, g := range n.Devices {
 		for _, id := range g.IDs {
-			t.Add(g.Type, g.Model, id, deviceShare(held[id]), pairs(g.Attributes))
+			t.Add(g.Type, g.Model, id, deviceShare(held[id]), pairsText(g.Attributes))
 		}
 	}
 	for _, u := range n.DeviceUse {
@@ -289,8 +289,8 @@ func printDevices(s *cli.Session, f cli.Format, n *api.NodeView) {
 // deviceShare formats the reserved share of a device, such as "0.5 of 1".
 func deviceShare(held int) string { return api.FormatShare(held) + " of 1" }
 
-// pairs formats m as key=value pairs, such as "memory_gib=40, vendor=nvidia".
-func pairs(m map[string]string) string {
+// pairsText formats m as key=value pairs, such as "memory_gib=40, vendor=nvidia".
+func pairsText(m map[string]string) string {
 	var all []string
 	for _, k := range cli.SortedKeys(m) {
 		all = append(all, k+"="+m[k])

@@ -39,7 +39,7 @@ To restore the backup on new servers, you also need the key from 'cube operator 
 			}
 			n, err := cli.SaveFile(args[0], body)
 			for try := 0; errors.Is(err, io.ErrUnexpectedEOF) && try < rest.MaxInterruptions; try++ {
-				n, err = saveAgain(ctx, s, cluster, args[0])
+				n, err = retrySave(ctx, s, cluster, args[0])
 			}
 			if err != nil {
 				return cli.Failed(err, "saving backup to %q", args[0])
@@ -51,8 +51,8 @@ To restore the backup on new servers, you also need the key from 'cube operator 
 	}
 }
 
-// saveAgain starts over after the leader has failed during a download.
-func saveAgain(ctx context.Context, s *cli.Session, c api.Cluster, path string) (int64, error) {
+// retrySave starts over after the leader has failed during a download.
+func retrySave(ctx context.Context, s *cli.Session, c api.Cluster, path string) (int64, error) {
 	body, err := cli.Retry(ctx, s, cli.ServersAway, func() (io.ReadCloser, error) { return c.SaveSnapshot(ctx) })
 	if err != nil {
 		return 0, err

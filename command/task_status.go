@@ -126,7 +126,7 @@ func jobDetail(ctx context.Context, s *cli.Session, cluster api.Cluster, read *c
 	if err != nil {
 		return cli.Failed(err, "reading the status of %q", name)
 	}
-	used, events := awaitUsage(), recent(filterByTask(awaitTimeline(), task))
+	used, events := awaitUsage(), latestEvents(filterByTask(awaitTimeline(), task))
 	current, _ := show.CurrentInstances(status)
 	failing, more := show.NewestFailing(current, s.Now())
 	failing = append(failing, show.FailedReleases(status, status.Job.Version)...)
@@ -167,7 +167,7 @@ func printJob(s *cli.Session, f cli.Format, status *api.JobStatus, used show.Usa
 	if j.Dispatched != nil {
 		show.AddDispatched(&b, j.Dispatched)
 	}
-	addTokens(&b, j)
+	addAPIRoles(&b, j)
 	if j.Launches() {
 		b.Add("Submitted", "%s", f.Ago(j.SubmittedAt))
 		show.ChildJobs(s, f, &b, status)
@@ -271,8 +271,8 @@ func readTimelineAsync(ctx context.Context, s *cli.Session, cluster api.Cluster,
 	}
 }
 
-// recent returns the latest events.
-func recent(events []*api.EventView) []*api.EventView {
+// latestEvents returns the latest events.
+func latestEvents(events []*api.EventView) []*api.EventView {
 	return events[max(0, len(events)-recentEvents):]
 }
 
@@ -288,8 +288,8 @@ func seeAlso(s *cli.Session, name string, logs bool) {
 	s.Print("\n" + s.Style.Paint(cli.Faint, cli.Printable("See also: "+strings.Join(commands, ", "))) + "\n")
 }
 
-// addTokens adds the tasks that may use the API to b.
-func addTokens(b *cli.Block, j *api.Job) {
+// addAPIRoles adds the tasks that may use the API to b.
+func addAPIRoles(b *cli.Block, j *api.Job) {
 	for _, t := range j.Tasks {
 		if t.API != nil {
 			b.Add("API role", "%s, for task %s", t.API.Role, t.Name)

@@ -101,7 +101,8 @@ type (
 
 // Init implements tea.Model.
 func (m *topModel) Init() tea.Cmd {
-	return tea.Batch(m.readNodes(0, 0), m.readJobs(0, 0), m.readInstances(0, 0), m.later(minReadInterval, measureNow{}))
+	return tea.Batch(m.readNodes(0, 0), m.readJobs(0, 0), m.readInstances(0, 0),
+		m.sendAfter(minReadInterval, measureNow{}))
 }
 
 // inBackground returns a command that calls the given function after a delay. The program waits for the call to finish
@@ -119,7 +120,7 @@ func (m *topModel) inBackground(after time.Duration, read func(ctx context.Conte
 	}
 }
 
-func (m *topModel) later(after time.Duration, msg tea.Msg) tea.Cmd {
+func (m *topModel) sendAfter(after time.Duration, msg tea.Msg) tea.Cmd {
 	return m.inBackground(after, func(context.Context) tea.Msg { return msg })
 }
 
@@ -178,7 +179,7 @@ func (m *topModel) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	case tea.WindowSizeMsg:
 		m.width, m.height = msg.Width, msg.Height
 	case tea.KeyPressMsg:
-		return m, m.key(msg.String())
+		return m, m.handleKey(msg.String())
 	case nodesRead:
 		if m.failed(msg.err) {
 			return m, m.readNodes(measureInterval, 0)
@@ -205,7 +206,7 @@ func (m *topModel) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	case usageRead:
 		m.updateUsage(msg)
 		if msg.repeat {
-			return m, m.later(measureInterval, measureNow{})
+			return m, m.sendAfter(measureInterval, measureNow{})
 		}
 	}
 	return m, nil
@@ -234,8 +235,8 @@ func (m *topModel) updateUsage(f usageRead) {
 	}
 }
 
-// key handles a key press.
-func (m *topModel) key(k string) tea.Cmd {
+// handleKey handles a key press.
+func (m *topModel) handleKey(k string) tea.Cmd {
 	switch k {
 	case "q", "ctrl+c":
 		return tea.Quit
@@ -253,7 +254,7 @@ func (m *topModel) key(k string) tea.Cmd {
 		m.moveSelection(1)
 	case "enter":
 		t := m.tables()[m.table]
-		if i := m.index(t, m.table); i >= 0 && !t.rows[i].target.isCluster() {
+		if i := m.selectedRow(t, m.table); i >= 0 && !t.rows[i].target.isCluster() {
 			return m.enter(t.rows[i].target)
 		}
 	case "esc", "backspace", "left":
@@ -285,17 +286,17 @@ func (m *topModel) tables() []*topTable {
 // instanceTableIndex is the instance table's index in topModel.selected.
 const instanceTableIndex = 2
 
-func (m *topModel) slot(table int) int {
+func (m *topModel) selectionIndex(table int) int {
 	if m.scope.isCluster() {
 		return table
 	}
 	return instanceTableIndex
 }
 
-// index returns the index of the selected row in t, or -1 if t is empty.
-func (m *topModel) index(t *topTable, table int) int {
+// selectedRow returns the index of the selected row in t, or -1 if t is empty.
+func (m *topModel) selectedRow(t *topTable, table int) int {
 	for i, r := range t.rows {
-		if r.key == m.selected[m.slot(table)] {
+		if r.key == m.selected[m.selectionIndex(table)] {
 			return i
 		}
 	}
@@ -305,8 +306,8 @@ func (m *topModel) index(t *topTable, table int) int {
 // moveSelection moves the selection by the given number of rows.
 func (m *topModel) moveSelection(by int) {
 	t := m.tables()[m.table]
-	if i := m.index(t, m.table); i >= 0 {
-		m.selected[m.slot(m.table)] = t.rows[max(0, min(len(t.rows)-1, i+by))].key
+	if i := m.selectedRow(t, m.table); i >= 0 {
+		m.selected[m.selectionIndex(m.table)] = t.rows[max(0, min(len(t.rows)-1, i+by))].key
 	}
 }
 
@@ -327,7 +328,7 @@ func (m *topModel) layout(tables []*topTable) []span {
 		}
 		s := span{rows: min(len(t.rows), share)}
 		available -= s.rows
-		if selected := m.index(t, i); selected >= s.rows {
+		if selected := m.selectedRow(t, i); selected >= s.rows {
 			s.first = selected - s.rows + 1
 		}
 		spans[i] = s
@@ -363,7 +364,7 @@ func (m *topModel) screen() []string {
 	tables := m.tables()
 	for i, s := range m.layout(tables) {
 		selected := ""
-		if at := m.index(tables[i], i); i == m.table && at >= 0 {
+		if at := m.selectedRow(tables[i], i); i == m.table && at >= 0 {
 			selected = tables[i].rows[at].key
 		}
 		lines = append(lines, tables[i].lines(m.Style, m.width, s.first, s.rows, selected)...)

@@ -31,7 +31,7 @@ func resolveVolume(ctx context.Context, s *cli.Session, cluster api.Cluster, nod
 		return "", err
 	}
 	all, _, err := cluster.ListVolumes(ctx, api.Query{Prefix: name})
-	names := volumesMeant(all, namespace, name, node)
+	names := matchingVolumes(all, namespace, name, node)
 	switch {
 	case err != nil:
 		return "", err
@@ -58,9 +58,9 @@ func changeVolume[R, T any](ctx context.Context, s *cli.Session, c api.Cluster, 
 	})
 }
 
-// volumesMeant returns the names of the volumes that a user may mean by name: the one that has exactly that name, or
+// matchingVolumes returns the names of the volumes that a user may mean by name: the one that has exactly that name, or
 // else the ones that Cube created for that source.
-func volumesMeant(all []*api.VolumeView, namespace, name, node string) (names []string) {
+func matchingVolumes(all []*api.VolumeView, namespace, name, node string) (names []string) {
 	asked, _ := api.AskedVolume(namespace, name) // An invalid name matches nothing.
 	for _, v := range all {
 		onNode := v.NodeName == node || strings.HasPrefix(v.NodeID, node)

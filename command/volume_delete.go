@@ -48,7 +48,7 @@ $ cube volume delete -accept-loss db-data_db db-data 7c1e04b9`,
 					s.Print(cli.Printable(erase) + "\n")
 				}
 				if len(v.Bindings) > 0 {
-					s.Print(cli.Printable(released(v)) + "\n")
+					s.Print(cli.Printable(releaseEffect(v)) + "\n")
 				}
 			}),
 	}

@@ -23,7 +23,7 @@ func checkMovedTogether(ctx context.Context, cluster api.Cluster, r api.VolumeMo
 		}
 	}
 	for _, v := range all {
-		atSource := !isOn(v, r.To) && isOn(v, r.From)
+		atSource := !isOnNode(v, r.To) && isOnNode(v, r.From)
 		if !atSource || !slices.Contains(names, v.Name) {
 			continue
 		}
@@ -39,18 +39,18 @@ func checkMovedTogether(ctx context.Context, cluster api.Cluster, r api.VolumeMo
 	if err := checkWholeJobs(ctx, cluster, all, r, names); err != nil {
 		return err
 	}
-	return leftBehind(all, moving, r.To, names)
+	return checkNoneLeftBehind(all, moving, r.To, names)
 }
 
-// isOn reports whether the volume is on the node. A node name such as db must not match the ID of another node.
-func isOn(v *api.VolumeView, node string) bool {
+// isOnNode reports whether the volume is on the node. A node name such as db must not match the ID of another node.
+func isOnNode(v *api.VolumeView, node string) bool {
 	return api.VolumeLocation{Node: node}.Matches(v.NodeID, v.NodeName)
 }
 
 // checkDestination returns an error if the node would refuse one of several volumes. It only sees one at a time.
 func checkDestination(all []*api.VolumeView, to string, names []string) error {
 	for _, v := range all {
-		if !slices.Contains(names, v.Name) || !isOn(v, to) {
+		if !slices.Contains(names, v.Name) || !isOnNode(v, to) {
 			continue
 		}
 		configured := v.Made == nil && !v.Gone && v.NodeStatus == api.NodeReady
@@ -67,7 +67,7 @@ func checkWholeJobs(ctx context.Context, cluster api.Cluster, all []*api.VolumeV
 	moved, left := map[string]bool{}, map[string][]string{} // by job
 	for _, v := range all {
 		movable := v.Move == nil && v.NodeStatus == api.NodeReady
-		if !movable || isOn(v, r.To) {
+		if !movable || isOnNode(v, r.To) {
 			continue
 		}
 		for _, b := range v.Bindings {
@@ -99,8 +99,8 @@ func checkWholeJobs(ctx context.Context, cluster api.Cluster, all []*api.VolumeV
 	return nil
 }
 
-// leftBehind returns an error if any allocation being moved writes to a volume that is not part of the move.
-func leftBehind(all []*api.VolumeView, moving map[string]bool, to string, names []string) error {
+// checkNoneLeftBehind returns an error if any allocation being moved writes to a volume that is not part of the move.
+func checkNoneLeftBehind(all []*api.VolumeView, moving map[string]bool, to string, names []string) error {
 	for _, v := range all {
 		if slices.Contains(names, v.Name) || v.Move != nil {
 			continue

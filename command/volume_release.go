@@ -43,7 +43,7 @@ job, use 'cube volume handover'.`,
 					" can now start on another node") + "\n")
 				return
 			}
-			effect := released(v)
+			effect := releaseEffect(v)
 			intact := v.NodeStatus == api.NodeReady && !v.Gone && v.Problem == nil
 			if len(v.Bindings) == 0 || intact {
 				effect = "the directory keeps its files, and belongs to no job"
@@ -53,8 +53,8 @@ job, use 'cube volume handover'.`,
 	}
 }
 
-// released describes the effect of removing the volume's bindings.
-func released(v *api.VolumeView) string {
+// releaseEffect describes the effect of removing the volume's bindings.
+func releaseEffect(v *api.VolumeView) string {
 	if v.Label.Kind == api.VolumeOwn {
 		return show.BoundTo(v) + " can now start without its data"
 	}
