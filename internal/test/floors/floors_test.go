@@ -49,12 +49,44 @@ func TestImports(t *testing.T) {
 		}
 		allowed := append(strings.Fields(layers[layer]), layer)
 		for _, path := range s.imports {
-			switch imported, own := strings.CutPrefix(path, "cube/"); {
-			case !own:
+			imported, own := strings.CutPrefix(path, "cube/")
+			if !own {
+				continue
+			}
+			switch {
 			case !slices.ContainsFunc(allowed, func(dir string) bool { return within(imported, dir) }):
 				t.Errorf("%s may not import %s, only packages in %v", s.path, imported, allowed)
 			case pure(s.pkg) && !pure(imported):
 				t.Errorf("%s is in a pure package, but imports %s, which isn't pure", s.path, imported)
+			}
+		}
+	}
+}
+
+// serverGroups lists the folders of agent/server. The packages of each may import those of the folders before it.
+var serverGroups = []string{"core", "images", "machines", "network", "security", "storage", "workloads", "operations"}
+
+// TestServerGroups checks that each of the server's packages is in a group, and that imports go in one direction.
+func TestServerGroups(t *testing.T) {
+	groupOf := func(pkg string) (group string, ok bool) {
+		below, ok := strings.CutPrefix(pkg, "agent/server/")
+		group, _, _ = strings.Cut(below, "/")
+		return group, ok
+	}
+	for _, s := range tree(t) {
+		group, ok := groupOf(s.pkg)
+		if !ok || s.test || group == "clustertest" {
+			continue
+		}
+		rank := slices.Index(serverGroups, group)
+		if rank < 0 {
+			t.Errorf("%s: move this package into one of the groups %v", s.path, serverGroups)
+			continue
+		}
+		for _, path := range s.imports {
+			imported, ok := groupOf(strings.TrimPrefix(path, "cube/"))
+			if ok && slices.Index(serverGroups, imported) > rank {
+				t.Errorf("%s may not import %s, only the groups %v", s.path, path, serverGroups[:rank+1])
 			}
 		}
 	}
