@@ -20,22 +20,22 @@ const maxAllowEntries = 64
 
 // Allows reports whether a caller may connect to a port that has this list. owner is the port's job.
 func (l AllowList) Allows(owner string, caller SlotName) bool {
-	own, callers := NamespaceOf(owner), NamespaceOf(caller.Job)
+	ownerNamespace, callerNamespace := NamespaceOf(owner), NamespaceOf(caller.Job)
 	if caller.Job == owner {
 		return true
 	}
 	if l == nil {
-		return callers == own
+		return callerNamespace == ownerNamespace
 	}
 	return slices.ContainsFunc(l, func(entry string) bool {
 		if entry == AllowOwnNamespace {
-			return callers == own
+			return callerNamespace == ownerNamespace
 		}
 		job, task := ResolveAllowEntry(owner, entry)
 		if entry == "*" {
 			return true
 		}
-		if job == QualifiedName(callers, "*") || job == RootNamespace(callers).Qualify("*") {
+		if job == QualifiedName(callerNamespace, "*") || job == RootNamespace(callerNamespace).Qualify("*") {
 			return true
 		}
 		coversTask := task == "" || task == caller.Task
@@ -60,7 +60,7 @@ func AllowEntry(owner, caller string) string {
 }
 
 // RestrictsCallers reports whether a task may only run where its ports' lists are enforced. The empty list of a Compose
-// project doesn't count, because nobody has written it. j may be nil.
+// project doesn't count, because it is a default and not the user's choice. j may be nil.
 func (j *Job) RestrictsCallers(t *Task) bool {
 	return slices.ContainsFunc(t.Ports, func(p Port) bool {
 		implied := j != nil && j.AutoVolumes && len(p.Allow) == 0

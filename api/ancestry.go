@@ -23,8 +23,8 @@ func (a Ancestry) ForkedAt(b Ancestry) time.Time {
 	return time.Time{}
 }
 
-// Includes reports whether what a cluster wrote at some time is part of a's past. That covers an ancestor's writes up
-// to the restore, even those after the snapshot that was restored.
+// Includes reports whether a write by the cluster writer, at the given time, belongs to a's history. An ancestor's
+// writes belong to it up to the time of the restore, even if they are newer than the restored snapshot.
 func (a Ancestry) Includes(writer Ancestry, at time.Time) bool {
 	if a.Equal(writer) {
 		return true

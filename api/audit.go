@@ -128,8 +128,11 @@ func (h AuditHead) Append(e AuditEntry) (line string, next AuditHead) {
 // ParseAuditLine decodes a line that was returned by Append. ok is false if the line does not match its hash.
 func ParseAuditLine(line string) (e AuditEntry, ok bool) {
 	body, rest, _ := strings.Cut(line, hashField)
-	ok = rest == hashOfLine(body)+`"}` && json.Unmarshal([]byte(line), &e) == nil
-	return e, ok
+	if rest != hashOfLine(body)+`"}` {
+		return e, false
+	}
+	err := json.Unmarshal([]byte(line), &e)
+	return e, err == nil
 }
 
 func hashOfLine(body string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(body))) }
@@ -173,6 +176,7 @@ func (q *AuditQuery) Check() error {
 func (q *AuditQuery) Matches(e *AuditEntry) bool {
 	who := strings.TrimPrefix(strings.TrimPrefix(q.Who, "unix:"), "token:")
 	isObject := func(name string) bool { return strings.HasPrefix(name, q.Object) }
+	// With the separator appended, "bob" matches "bob" and "bob@s1", but not "bobby". Actions work the same way.
 	switch {
 	case q.Who != "" && !strings.HasPrefix(strings.TrimPrefix(e.Who, "token:")+"@", who+"@"):
 		return false

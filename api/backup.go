@@ -90,8 +90,8 @@ func (l *BackupList) Latest() (Backup, error) {
 		len(found), strings.Join(names, " or "))
 }
 
-// newestOfEach returns the newest backup of each cluster. If a cluster was restored elsewhere, it returns one for each
-// copy that may be the real one. The responding cluster knows that about itself.
+// newestOfEach returns the newest backup of each cluster. If a cluster was restored elsewhere, it returns a backup
+// for each copy that may be the real cluster. For the responding cluster, it skips the backups of other copies.
 func (l *BackupList) newestOfEach() (found []Backup) {
 	var seen []Backup
 	for _, b := range l.Backups {
@@ -109,7 +109,8 @@ func (l *BackupList) newestOfEach() (found []Backup) {
 			continue
 		}
 		seen = append(seen, b)
-		if !slices.ContainsFunc(found, func(f Backup) bool { return f.Cluster == b.Cluster && f.outlives(b) }) {
+		supersedes := func(f Backup) bool { return f.Cluster == b.Cluster && f.outlives(b) }
+		if !slices.ContainsFunc(found, supersedes) {
 			found = append(found, b)
 		}
 	}
@@ -117,7 +118,7 @@ func (l *BackupList) newestOfEach() (found []Backup) {
 }
 
 // takeoverPeriod is how long a restored cluster must be the only one that writes backups before it counts as the
-// successor. Until then, it may be a rehearsal, shortly after which the real cluster was lost.
+// successor. Until then, the restore may have been a rehearsal, and the real cluster may have been lost just after it.
 const takeoverPeriod = 24 * time.Hour
 
 // outlives reports whether b's cluster is the real one, given the last backup of a copy that stopped writing earlier.

@@ -64,7 +64,7 @@ func (t CheckType) Defaults(name string) Check {
 	return DefaultCheck(name)
 }
 
-// withoutTLS returns the type whose keys a check of this type has.
+// withoutTLS returns CheckHTTP for CheckHTTPS, because both have the same keys. It returns other types unchanged.
 func (t CheckType) withoutTLS() CheckType {
 	if t == CheckHTTPS {
 		return CheckHTTP
@@ -147,10 +147,10 @@ func (t *Task) validateChecks() error {
 			if err := t.validateImageCheck(c); err != nil {
 				return inBlock(block, err)
 			}
-			c = new(c.WithImage(Check{})) // Only the keys that are set can be wrong.
+			c = new(c.WithImage(Check{})) // Fill in defaults, so that unset keys pass the validation below.
 		}
-		for _, check := range []func() error{c.validateType, func() error { return c.validatePort(t) },
-			c.validateRequest, c.validateTimes} {
+		validatePort := func() error { return c.validatePort(t) }
+		for _, check := range []func() error{c.validateType, validatePort, c.validateRequest, c.validateTimes} {
 			if err := check(); err != nil {
 				return inBlock(block, err)
 			}
@@ -196,6 +196,7 @@ func typeNames() string {
 }
 
 func (c *Check) validatePort(t *Task) error {
+	usesHTTPSOnPort := func(r Route) bool { return r.Port == c.Port && r.Protocol == RouteHTTPS }
 	switch {
 	case c.Type.RunsCommand() && c.Port != "":
 		return errorAt("port", "port is not allowed in %s checks", c.Type)
@@ -205,8 +206,7 @@ func (c *Check) validatePort(t *Task) error {
 		return errorAt("port", "%s checks require a port, but the task defines none", c.Type)
 	case t.IsUDP(c.Port) || len(t.tcpPorts()) == 0:
 		return errorAt("port", "%s checks require a TCP port: use an exec check for UDP", c.Type)
-	case c.Type == CheckHTTP &&
-		slices.ContainsFunc(t.Routes, func(r Route) bool { return r.Port == c.Port && r.Protocol == RouteHTTPS }):
+	case c.Type == CheckHTTP && slices.ContainsFunc(t.Routes, usesHTTPSOnPort):
 		return errorAt("type", `a route says that port %q speaks HTTPS: use type = "https"`, c.Port)
 	}
 	return checkPortLabel("a check", c.Port, t.tcpPorts())
@@ -261,12 +261,16 @@ func (c *Check) validateTimes() error {
 	case c.StartPeriod < 0 || c.StartPeriod > maxTimeout:
 		return outOfRange("start_period", 0, maxTimeout, c.StartPeriod)
 	}
-	for _, n := range []struct {
+	thresholds := []struct {
 		key   string
 		value int
 		least int
-	}{{"success_before_passing", c.SuccessBeforePassing, 1}, {"failures_before_critical", c.FailuresBeforeCritical, 1},
-		{"restart_after", c.RestartAfter, 0}} {
+	}{
+		{"success_before_passing", c.SuccessBeforePassing, 1},
+		{"failures_before_critical", c.FailuresBeforeCritical, 1},
+		{"restart_after", c.RestartAfter, 0},
+	}
+	for _, n := range thresholds {
 		if n.value < n.least || n.value > limit {
 			return outOfRange(n.key, n.least, limit, n.value)
 		}
@@ -340,8 +344,8 @@ func (c Check) WithImage(image Check) Check {
 	return c
 }
 
-// CheckAllowance returns for how long a deployment lets the task's commands decide whether a new instance is healthy,
-// even beyond the default healthy_deadline. It is 0 if the task has a deadline of its own.
+// CheckAllowance returns how long a deployment waits for the task's exec or image checks to pass or fail. This may be
+// longer than the default healthy_deadline. It is 0 if the task sets its own deadline.
 func (t *Task) CheckAllowance() (longest time.Duration) {
 	switch {
 	case t.Update.HealthyDeadline != DefaultHealthyDeadline:

@@ -18,11 +18,12 @@ func (t *Task) ContainerName() string {
 // CheckContainerName returns why the task's first instance doesn't get its ContainerName, even if the name is free.
 func (j *Job) CheckContainerName(t *Task) error {
 	switch {
-	case j.Namespace() != DefaultNamespace: // It could take the name from another namespace, and get its 'docker exec'.
+	case j.Namespace() != DefaultNamespace:
+		// The job could take a name that another namespace uses. 'docker exec' would then enter the wrong container.
 		return errors.New("a node's container names are kept for the default namespace")
 	case strings.HasPrefix(t.ContainerName(), ContainerPrefix):
 		return fmt.Errorf("names that begin with %q are kept for Cube", ContainerPrefix)
-	case !j.Together: // Docker would answer to the name on the bridge that all jobs share.
+	case !j.Together: // Docker's DNS would resolve the name on the bridge that all jobs share.
 		return errors.New("the job doesn't set together = true")
 	case j.Parent != "" || j.Launches():
 		return errors.New("several runs of the job can overlap")

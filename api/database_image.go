@@ -31,8 +31,10 @@ func serverVariables() []string {
 
 // MarkDatabases sets Job.Databases in the jobs of one submission. byImage has the tasks with ImageFacts.Database.
 //
-// An app with uploads often has its database's variables too, and is what people mean to revert. So a variable in the
-// file doesn't count for an image with a route or a release step, or if a task that is a database for sure has it too.
+// A task also counts as a database if it sets a database variable. But an app that stores uploads often sets the
+// variables of its database too, and people expect to be able to revert the app. So a variable is ignored in two cases:
+//   - A task with the same image has a route or a release step.
+//   - A known database with another image sets the same variable.
 func MarkDatabases(jobs []*Job, byImage map[*Task]bool) {
 	certain := func(t *Task) bool { return byImage[t] || t.hasContinuousBackups() }
 	apps := map[string]bool{}

@@ -102,6 +102,6 @@ func (p password) comparesWith(o password) bool {
 	return p.sealedAt == o.sealedAt && len(p.secrets) == len(o.secrets)
 }
 
-// PasswordConsent is the Loss.Name for a change of a job's passwords. That is routine, so its consent ends up in
-// scripts, where it must cover nothing else.
+// PasswordConsent is the Loss.Name for a change of a job's passwords. Such changes are routine, so people put
+// this consent into scripts. It must therefore cover no other loss.
 func PasswordConsent(job string) string { return job + "/password" }

@@ -57,8 +57,9 @@ func (j *Job) validateDependencies() error {
 		}
 	}
 	if cycle := j.findCycle(); cycle != nil {
-		return inBlock(fmt.Sprintf("task %q", cycle[0]), inBlock(fmt.Sprintf("depends_on %q", cycle[1]),
-			errorAt("", "circular dependency: %s", strings.Join(cycle, " -> "))))
+		err := errorAt("", "circular dependency: %s", strings.Join(cycle, " -> "))
+		block := fmt.Sprintf("depends_on %q", cycle[1])
+		return inBlock(fmt.Sprintf("task %q", cycle[0]), inBlock(block, err))
 	}
 	return nil
 }
@@ -108,7 +109,8 @@ func (j *Job) findCycle() []string {
 		for _, d := range t.DependsOn {
 			switch state[d.Task] {
 			case open:
-				return append(slices.Clone(path[slices.Index(path, d.Task):]), d.Task)
+				start := slices.Index(path, d.Task)
+				return append(slices.Clone(path[start:]), d.Task)
 			case done:
 			default:
 				if found := visit(j.Task(d.Task)); found != nil {

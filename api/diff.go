@@ -353,7 +353,7 @@ func indexByKey(list reflect.Value, whole bool) map[string]reflect.Value {
 			b, _ := json.Marshal(v.Interface()) // cannot fail for plain data
 			key = string(b)
 			for out[key].IsValid() {
-				key += " again"
+				key += " again" // Identical blocks need different keys.
 			}
 		}
 		if out[key].IsValid() {

@@ -10,7 +10,8 @@ import (
 // DiffSettings returns the blocks that differ, with their names and values as in a settings file. It compares
 // credentials, but doesn't show them. The result is never nil.
 func DiffSettings(a, b *Settings) []*Diff {
-	return append([]*Diff{}, diffSettingsBlock("", reflect.ValueOf(*a), reflect.ValueOf(*b)).Blocks...)
+	root := diffSettingsBlock("", reflect.ValueOf(*a), reflect.ValueOf(*b))
+	return append([]*Diff{}, root.Blocks...)
 }
 
 // diffSettingsBlock compares two structs with hcl tags. The zero struct stands for a missing block.

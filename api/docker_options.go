@@ -54,7 +54,8 @@ func ParseDeviceFile(entry string) (d DeviceFile, ok bool) {
 // checkDockerOption checks the form of the values that Cube passes on to Docker.
 func checkDockerOption(option string, value any) error {
 	for _, entry := range optionEntries(value) {
-		// The node checks again once it has filled in the variables. The servers have to know the modes.
+		// Skip values with variables: the node checks them after it has filled them in. The *_mode options can't have
+		// variables, because the servers need their values.
 		if strings.Contains(entry, "${") && !strings.HasSuffix(option, "_mode") {
 			continue
 		}
@@ -102,7 +103,8 @@ func hasDockerForm(option, entry string) (form string, ok bool) {
 }
 
 func hasSecurityForm(entry string) (form string, ok bool) {
-	switch name, value := SplitSecurityOption(entry); name {
+	name, value := SplitSecurityOption(entry)
+	switch name {
 	case NoNewPrivileges:
 		_, err := strconv.ParseBool(value)
 		return NoNewPrivileges + "[=true|false]", entry == name || err == nil

@@ -196,7 +196,8 @@ func OptionInt(v any) (int64, bool) {
 	case uint64:
 		return int64(n), n <= math.MaxInt64
 	case float64:
-		return int64(n), n == math.Trunc(n) && math.Abs(n) < 1<<53
+		const exactLimit = 1 << 53 // A float64 can represent every integer below this.
+		return int64(n), n == math.Trunc(n) && math.Abs(n) < exactLimit
 	}
 	return 0, false
 }

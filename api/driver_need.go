@@ -16,7 +16,7 @@ const (
 	AttributeKVM          = "kvm" // "true" or "false"
 )
 
-// maxNodeText limits what an explanation, which is part of the state, quotes from a node.
+// maxNodeText limits the text that an explanation quotes from a node, because explanations are stored in the state.
 const maxNodeText = 112
 
 // DriverNeed is what a task needs from its driver on a node. Tasks with equal needs can use the same nodes.

@@ -155,7 +155,8 @@ type FieldError struct {
 // Error returns the error message prefixed with the enclosing blocks. The key is omitted because Err already mentions
 // it.
 func (f *FieldError) Error() string {
-	return strings.Join(append(slices.Clone(f.Path[:len(f.Path)-1]), f.Err.Error()), ": ")
+	blocks := slices.Clone(f.Path[:len(f.Path)-1])
+	return strings.Join(append(blocks, f.Err.Error()), ": ")
 }
 
 func (f *FieldError) Unwrap() error { return f.Err }

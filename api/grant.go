@@ -44,7 +44,7 @@ func (g *Grant) Allows(c Capability, namespace string) bool {
 	if g.Namespace == AllNamespaces {
 		return true
 	}
-	// A task can be limited to a preview.
+	// A grant for a namespace also covers its previews. A task's grant can name a single preview.
 	within := g.Namespace == string(RootNamespace(namespace)) || g.Namespace == namespace
 	return within && !c.ClusterWide()
 }
@@ -185,8 +185,9 @@ func (p *Permissions) Explain(c Capability, namespace string) *AccessDecision {
 	}
 	for _, g := range p.Grants {
 		if g.Allows(c, namespace) && p.Allows(c, namespace) {
-			return &AccessDecision{Allowed: true, Grants: []Grant{g}, Reason: fmt.Sprintf(
-				"%s has the role %s (granted by %s on %s)", p.Who, g.Summary(), g.By, g.At.Format(time.DateOnly))}
+			day := g.At.Format(time.DateOnly)
+			why := fmt.Sprintf("%s has the role %s (granted by %s on %s)", p.Who, g.Summary(), g.By, day)
+			return &AccessDecision{Allowed: true, Grants: []Grant{g}, Reason: why}
 		}
 	}
 	return &AccessDecision{Grants: p.Grants, Reason: p.Require(c, namespace).Error()}

@@ -32,7 +32,8 @@ func IsTimeZoneMount(entry string) bool {
 // HostSettings names the settings in a config block of the docker driver that are host access, such as
 // "cap_add NET_ADMIN". They need CapHost, and a node that allows them.
 //
-// Whatever is not known to be harmless counts. That covers new options, and values with runtime variables.
+// A setting counts as host access unless it is known to be harmless. That covers new options, and values with runtime
+// variables.
 func HostSettings(config map[string]any) (settings []string) {
 	for _, option := range sortedKeys(config) {
 		for _, value := range optionEntries(config[option]) {
@@ -49,7 +50,9 @@ func shortSetting(value string) string {
 	if len(value) <= maxKey {
 		return value
 	}
-	return fmt.Sprintf("%s%.16x", brief.Text(value, maxKey-32), sha256.Sum256([]byte(value)))
+	const hashDigits = 32 // %.16x prints 16 bytes
+	sum := sha256.Sum256([]byte(value))
+	return fmt.Sprintf("%s%.16x", brief.Text(value, maxKey-hashDigits), sum)
 }
 
 // optionEntries returns the elements of a list, the keys of a map, or a single value as text.

@@ -31,13 +31,14 @@ func WildcardFor(host string) string {
 func checkHost(host string) error {
 	name := strings.TrimPrefix(host, "*.")
 	labels := strings.Split(name, ".")
-	_, notAddress := netip.ParseAddr(strings.Trim(name, "[]"))
+	_, parseErr := netip.ParseAddr(strings.Trim(name, "[]"))
+	isAddress := parseErr == nil
 	switch {
 	case host == "":
 		return errors.New("use a name such as web.example.com")
 	case len(host) > maxHostName:
 		return fmt.Errorf("host name must be at most %d characters, got %d", maxHostName, len(host))
-	case notAddress == nil:
+	case isAddress:
 		return errors.New("use a host name, not an IP address")
 	case strings.Contains(name, ":"):
 		return errors.New("host name must not include a scheme or a port")

@@ -3,7 +3,7 @@ package api
 import "slices"
 
 // Host access belongs to a namespace, because its jobs share volumes, secrets and images. While a namespace has a job
-// version that reaches its node, callers without CapHost are locked out: they can only look.
+// version that reaches its node, callers without CapHost are locked out: they have read-only access.
 
 // ReachesHost reports whether this version gives its namespace host access; see Task.ReachesHost.
 func (j *Job) ReachesHost() bool { return slices.ContainsFunc(j.Tasks, (*Task).ReachesHost) }
@@ -13,7 +13,10 @@ func (c Capability) IsReadOnly() bool { return c == CapRead || c == CapLogs || c
 
 // LosesToHostAccess reports whether host access in the namespace takes a capability from the caller.
 func (p *Permissions) LosesToHostAccess(namespace string) bool {
-	return !p.granted(CapHost, namespace) && slices.ContainsFunc(Capabilities(), func(c Capability) bool {
+	if p.granted(CapHost, namespace) {
+		return false
+	}
+	return slices.ContainsFunc(Capabilities(), func(c Capability) bool {
 		return !c.IsReadOnly() && p.granted(c, namespace)
 	})
 }

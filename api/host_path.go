@@ -35,7 +35,7 @@ func (b *HostBinding) AsVolume() VolumeBinding {
 func (b *HostBinding) Instance() string { return InstanceName(b.Job, b.Task, b.Slot) }
 
 // WrittenHostPaths returns the host paths that the task's containers can write to, each source once. It leaves out
-// those that have no lasting files on any machine. For the rest, see Node.KeepsFilesAt.
+// system paths such as /proc, which hold no data on any machine. For the other paths, see Node.KeepsFilesAt.
 func (t *Task) WrittenHostPaths() (paths []HostPath) {
 	add := func(config map[string]any) {
 		entries, _ := OptionStrings(config["host_paths"])
@@ -62,8 +62,10 @@ func (t *Task) WrittenHostPaths() (paths []HostPath) {
 
 func mayHaveData(hostPath string) bool {
 	system := []string{"/dev", "/proc", "/run", "/sys", "/var/run", "/etc/localtime", "/etc/timezone"}
-	return PathWithin(hostPath, "/run/media") ||
-		!slices.ContainsFunc(system, func(dir string) bool { return PathWithin(hostPath, dir) })
+	if PathWithin(hostPath, "/run/media") { // Removable disks are mounted here.
+		return true
+	}
+	return !slices.ContainsFunc(system, func(dir string) bool { return PathWithin(hostPath, dir) })
 }
 
 // PathWithin reports whether the clean path p is dir or lies below it.
@@ -84,8 +86,8 @@ func (j *Job) BoundHostPaths(t *Task, n *Node) []HostPath {
 	return slices.DeleteFunc(t.WrittenHostPaths(), noData)
 }
 
-// NewHostBindings returns the bindings that an instance of the task gets on any node that KeepsFilesAt their paths.
-// They lack the node.
+// NewHostBindings returns the bindings for a new instance of the task, without the node's fields. Each binding only
+// applies on a node that keeps files at its path; see Node.KeepsFilesAt.
 func (j *Job) NewHostBindings(t *Task, slot uint32) (all []HostBinding) {
 	for _, p := range j.BoundHostPaths(t, nil) {
 		all = append(all, HostBinding{Job: j.VolumeOwner(), Task: t.Name, Slot: slot, Source: p.Source,

@@ -125,8 +125,12 @@ func (t *Task) ClusterImages() iter.Seq[ImageField] {
 			return
 		}
 		for i := range t.Parts {
-			if p := &t.Parts[i]; IsClusterImage(p.Image) &&
-				!yield(ImageField{&p.Image, []string{task(), fmt.Sprintf("%s %q", p.Kind, p.Name), "image"}}) {
+			p := &t.Parts[i]
+			if !IsClusterImage(p.Image) {
+				continue
+			}
+			block := fmt.Sprintf("%s %q", p.Kind, p.Name)
+			if !yield(ImageField{&p.Image, []string{task(), block, "image"}}) {
 				return
 			}
 		}

@@ -61,7 +61,8 @@ func IsPinned(image string) bool {
 	return CheckDigest(pin) == nil || IsLocalPin(pin)
 }
 
-// NodeImages returns the task's images that nothing pins. With CapHost, each is whatever its node has under the name.
+// NodeImages returns the task's images that are neither pinned nor in the cluster's store. If the job's submitter has
+// CapHost, a node runs the image that it has under such a name.
 func (t *Task) NodeImages() (images []string) {
 	if !TraitsOf(t.Driver).NeedsImage {
 		return nil

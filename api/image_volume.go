@@ -25,7 +25,8 @@ func ImageVolumePaths(volumes map[string]struct{}) (paths []string) {
 const maxImageVolumes = 2*MaxTaskVolumes + 1
 
 // UndeclaredVolumes returns the VOLUMEs that are neither the destination of a mount, nor that of a tmpfs or host path
-// in a container's config. A mount above doesn't count, because Docker would put an anonymous volume on top of it.
+// in a container's config. A mount at a parent directory doesn't count, because Docker would put an anonymous volume on
+// top of it.
 func UndeclaredVolumes(volumes, destinations []string, config map[string]any) []string {
 	declared := mountPoints(destinations, config)
 	return slices.DeleteFunc(slices.Clone(volumes), func(p string) bool { return slices.Contains(declared, p) })
@@ -84,8 +85,9 @@ func (t *Task) Container(part string) *Task {
 	return nil
 }
 
-// ImageUsers returns the arguments for Container whose VOLUMEs must be declared. A sidecar or hook with the task's own
-// image is not among them: the task has said where that image's data goes, and the part may choose not to mount it.
+// ImageUsers returns the names of the containers whose VOLUMEs must be declared; see Container. It leaves out sidecars
+// and hooks that use the task's own image. The task already declares that image's volumes, and they need not mount
+// them.
 func (t *Task) ImageUsers() []string {
 	parts := []string{""}
 	for _, p := range t.Parts {
@@ -112,7 +114,8 @@ func (r *VolumeRequest) NestsWith(p string) bool {
 
 // LastingMounts is Mounts together with the main container's written host paths. Those have no Name.
 func (t *Task) LastingMounts() []VolumeRequest {
-	return slices.Concat(t.Mounts(), (&Task{Config: t.Config}).hostMounts())
+	withoutParts := &Task{Config: t.Config}
+	return slices.Concat(t.Mounts(), withoutParts.hostMounts())
 }
 
 func (t *Task) hostMounts() (mounts []VolumeRequest) {
@@ -138,8 +141,11 @@ var notInName = regexp.MustCompile(`[^a-z0-9]`)
 func VolumeNameAt(task, destination string) string {
 	text := task + destination
 	name := strings.Trim(notInName.ReplaceAllString(strings.ToLower(text), "-"), "-")
-	if len(text) > MaxNameLength || len([]rune(text)) < len(text) { // The name would lose letters.
-		return fmt.Sprintf("%.*s-%.4x", MaxNameLength-9, name, sha256.Sum256([]byte(text)))
+	hasNonASCII := len([]rune(text)) < len(text)
+	if len(text) > MaxNameLength || hasNonASCII {
+		// The name loses characters, so add a hash to keep it unique.
+		const suffixLength = len("-01234567")
+		return fmt.Sprintf("%.*s-%.4x", MaxNameLength-suffixLength, name, sha256.Sum256([]byte(text)))
 	}
 	return name
 }

@@ -68,8 +68,14 @@ func (in Inputs) AllSecrets() SecretVersions {
 }
 
 func (in Inputs) clone() Inputs {
-	out := Inputs{maps.Clone(in.Env), in.Sensitive, maps.Clone(in.Secrets), slices.Clone(in.Templates),
-		maps.Clone(in.SensitiveValues), slices.Clone(in.SecretFiles)}
+	out := Inputs{
+		Env:             maps.Clone(in.Env),
+		Sensitive:       in.Sensitive,
+		Secrets:         maps.Clone(in.Secrets),
+		Templates:       slices.Clone(in.Templates),
+		SensitiveValues: maps.Clone(in.SensitiveValues),
+		SecretFiles:     slices.Clone(in.SecretFiles),
+	}
 	for i := range out.Templates {
 		out.Templates[i].Secrets = maps.Clone(out.Templates[i].Secrets)
 	}

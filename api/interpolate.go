@@ -161,8 +161,13 @@ func (j *Job) checkVariables(t *Task) error {
 		}
 		return checkInput(key, text, false)
 	}
-	for _, f := range []struct{ key, text string }{{"image", t.Image}, {"command", t.Command}, {"user", t.User},
-		{"work_dir", t.WorkDir}} {
+	fields := []struct{ key, text string }{
+		{"image", t.Image},
+		{"command", t.Command},
+		{"user", t.User},
+		{"work_dir", t.WorkDir},
+	}
+	for _, f := range fields {
 		if err := check(f.key, f.text); err != nil {
 			return err
 		}

@@ -123,7 +123,8 @@ func (j *Job) NetworkNames() (claimed NetworkNames) {
 	for _, t := range j.Tasks {
 		for _, n := range t.Networks {
 			hostname, _ := t.Config["hostname"].(string)
-			claimed.Names = append(append(claimed.Names, t.NamesOn(n)...), strings.ToLower(hostname))
+			claimed.Names = append(claimed.Names, t.NamesOn(n)...)
+			claimed.Names = append(claimed.Names, strings.ToLower(hostname))
 			claimed.Addresses = append(claimed.Addresses, n.Addresses...)
 		}
 	}
@@ -158,25 +159,36 @@ func (j *Job) validateTogether() error {
 	}
 	seen := networkClaims{settings: map[string]JobNetwork{}, owners: map[string]string{}}
 	for _, t := range j.Tasks {
-		err := j.validateNetworkOwner(t)
-		if err == nil && j.Together {
-			err = t.validateOnOneNode()
-		}
-		if err == nil {
-			err = j.validateLocalPorts(t)
-		}
-		for i := 0; err == nil && i < len(t.Networks); i++ {
-			err = t.validateNetwork(j, i)
-			if err == nil {
-				err = seen.add(t, t.Networks[i])
-			}
-			err = inBlock(fmt.Sprintf("network %.80q", t.Networks[i].Name), err)
-		}
-		if err != nil {
+		if err := j.validateTaskTogether(t, &seen); err != nil {
 			return inBlock(fmt.Sprintf("task %q", t.Name), err)
 		}
 	}
 	return j.validatePortsOnOneNode()
+}
+
+// validateTaskTogether is validateTogether for one task. It adds the task's networks to seen.
+func (j *Job) validateTaskTogether(t *Task, seen *networkClaims) error {
+	if err := j.validateNetworkOwner(t); err != nil {
+		return err
+	}
+	if j.Together {
+		if err := t.validateOnOneNode(); err != nil {
+			return err
+		}
+	}
+	if err := j.validateLocalPorts(t); err != nil {
+		return err
+	}
+	for i, n := range t.Networks {
+		block := fmt.Sprintf("network %.80q", n.Name)
+		if err := t.validateNetwork(j, i); err != nil {
+			return inBlock(block, err)
+		}
+		if err := seen.add(t, n); err != nil {
+			return inBlock(block, err)
+		}
+	}
+	return nil
 }
 
 func (t *Task) validateOnOneNode() error {
@@ -321,6 +333,7 @@ func (n JobNetwork) checkAddresses(key string, list []string) error {
 		address, err := netip.ParseAddr(text)
 		within := func(text string) bool {
 			subnet, _ := netip.ParsePrefix(text)
+			// The first and the last address of a subnet are not usable.
 			return subnet.Contains(address.Prev()) && subnet.Contains(address.Next())
 		}
 		switch {

@@ -103,7 +103,8 @@ func (s *JobSummary) endedStatus(j *Job, live int, open bool) string {
 // place some of them and failed.
 func (s *JobSummary) activeStatus(unplaced bool) string {
 	c := &s.Counts
-	broken := c.Failed+c.Lost+c.Unknown-s.Answering+s.Failing+s.Unhealthy > 0
+	notAnswering := c.Unknown - s.Answering
+	broken := c.Failed+c.Lost+notAnswering+s.Failing+s.Unhealthy > 0
 	notStarted := c.Queued+c.Pending+c.Preparing > 0
 	nothingWorks := s.Healthy == 0 && (c.Complete == 0 || s.Type == JobService)
 	switch {

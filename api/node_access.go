@@ -148,8 +148,9 @@ type RegistryAccess struct {
 // AllowsImage reports whether a job of the namespace may run the image. noHost is the job's NoHost. It returns
 // true for image names that still contain runtime variables.
 //
-// A registry can make the container engine send requests to any address that the node reaches, and gets parts of the
-// answers. Tenants therefore only pull from the well-known registries, and from those that the node lists for them.
+// A malicious registry can make the container engine send requests to any address that the node reaches, and can
+// read parts of the responses. Tenants therefore only pull from the well-known registries, and from those that the node
+// lists for them.
 func (a *NodeAccess) AllowsImage(namespace string, noHost bool, image string) bool {
 	r := a.registryOf(image)
 	if r.Prefix != "" && !r.Namespaces.Allows(string(RootNamespace(namespace))) {
@@ -210,6 +211,7 @@ func (j *Job) CheckNodeAccess(nodes iter.Seq2[*Node, Resources]) error {
 
 func (t *Task) checkNodeAccess(j *Job, nodes iter.Seq2[*Node, Resources]) error {
 	namespace := j.Namespace()
+	// denied reports whether some nodes have a resource, but none of them allows the job to use it.
 	denied := func(has, allows func(*Node) bool) (found bool) {
 		for n := range nodes {
 			if has(n) && allows(n) {
@@ -230,14 +232,19 @@ func (t *Task) checkNodeAccess(j *Job, nodes iter.Seq2[*Node, Resources]) error 
 	}
 	for _, v := range t.Volumes {
 		// Any node can create the job's own volume, whatever another node has under that name.
-		if !v.CreatesIfMissing() && denied(func(n *Node) bool { return n.Volume(v.Source) != nil },
-			func(n *Node) bool { return n.Volume(v.Source).Namespaces.Allows(namespace) }) {
+		if v.CreatesIfMissing() {
+			continue
+		}
+		hasVolume := func(n *Node) bool { return n.Volume(v.Source) != nil }
+		allowsVolume := func(n *Node) bool { return n.Volume(v.Source).Namespaces.Allows(namespace) }
+		if denied(hasVolume, allowsVolume) {
 			return errorAt(fmt.Sprintf("volume %q", v.Name), "namespace %s may not use volume %q: allow it in the node's configuration, or run 'cube volume create -namespace %[1]s <name>'", namespace, v.Source)
 		}
 	}
 	for _, m := range t.SharedMounts {
-		if denied(func(n *Node) bool { return n.SharedDirectory(m.Source) != nil },
-			func(n *Node) bool { return n.SharedDirectory(m.Source).Namespaces.Allows(namespace) }) {
+		hasDirectory := func(n *Node) bool { return n.SharedDirectory(m.Source) != nil }
+		allowsDirectory := func(n *Node) bool { return n.SharedDirectory(m.Source).Namespaces.Allows(namespace) }
+		if denied(hasDirectory, allowsDirectory) {
 			return errorAt(fmt.Sprintf("volume %q", m.Name), "namespace %s may not use shared directory %q: allow it in the nodes' configuration, or choose another source", namespace, m.Source)
 		}
 	}

@@ -147,7 +147,9 @@ func (t *Task) oneOffTask() *Task {
 	c.Constraints = slices.Clone(t.Constraints)
 	c.Affinities = t.Affinities
 	c.Resources = oneOffResources(max(t.Resources.MemoryLimit(), DefaultMemoryMax))
-	if t.Resources.UnderQuota() != t.Resources { // A share of such a limit may not fit beside the task.
+	// If the task's limit is missing or far above its reservation, keep its resources. A reservation that is derived
+	// from such a limit may not fit beside the task.
+	if t.Resources.UnderQuota() != t.Resources {
 		c.Resources = t.Resources
 	}
 	c.Restart.Attempts = 0

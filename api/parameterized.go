@@ -323,8 +323,10 @@ func (j *Job) CheckDispatch(r *DispatchRequest) error {
 				orNone(keys))
 		}
 	}
-	missing := slices.DeleteFunc(slices.Clone(p.MetaRequired),
-		func(key string) bool { _, ok := r.Meta[key]; return ok })
+	missing := slices.DeleteFunc(slices.Clone(p.MetaRequired), func(key string) bool {
+		_, given := r.Meta[key]
+		return given
+	})
 	if len(missing) > 0 {
 		return Errorf(CodeInvalid, "job %.80q requires these meta keys: %s", j.Name, strings.Join(missing, ", "))
 	}

@@ -83,14 +83,16 @@ func (d *TaskDiagnosis) BestFirst() []NodeDiagnosis {
 // distance measures how far a node is from meeting the task's requirements. The elements of the result, in order of
 // significance, are the number of filters that reject the node, the number of filters that would also reject a smaller
 // request, and the fraction of the requested resources that the node lacks.
-func (n *NodeDiagnosis) distance() (d [3]float64) {
-	for i := range n.Failures {
-		d[0]++
-		if f := &n.Failures[i]; f.Kind.Numeric() && f.Need > 0 {
-			d[2] += float64(f.Need-f.Least) / float64(f.Need)
+func (n *NodeDiagnosis) distance() [3]float64 {
+	var filters, fixedFilters, missingFraction float64
+	for _, f := range n.Failures {
+		filters++
+		lacksResource := f.Kind.Numeric() && f.Need > 0
+		if lacksResource {
+			missingFraction += float64(f.Need-f.Least) / float64(f.Need)
 		} else {
-			d[1]++
+			fixedFilters++
 		}
 	}
-	return d
+	return [3]float64{filters, fixedFilters, missingFraction}
 }

@@ -94,8 +94,10 @@ func (b PortBinding) Overlaps(o PortBinding) bool {
 // StaticPorts yields the static ports on the node, if there are any.
 func (p Port) StaticPorts() iter.Seq[int] {
 	return func(yield func(int) bool) {
-		for port := p.Static; p.Holds(port) && yield(port); {
-			port++
+		for port := p.Static; p.Holds(port); port++ {
+			if !yield(port) {
+				return
+			}
 		}
 	}
 }
@@ -107,8 +109,9 @@ func (p Port) Holds(number int) bool {
 
 func (p Port) lastStatic() int { return p.Static + max(p.Count, 1) - 1 }
 
-// Collides reports whether two ports of one task need the same static port. They may share it on different addresses,
-// if it leads to the same port in the container, because both are also on the node's private address.
+// Collides reports whether two ports of one task need the same static port. Ports on different addresses may share a
+// number, but only if it leads to the same port in the container. That is because both ports also listen on the node's
+// private address.
 func (p Port) Collides(o Port) bool {
 	numbersOverlap := p.Holds(o.Static) || o.Holds(p.Static)
 	if p.UDP() != o.UDP() || !numbersOverlap {
@@ -166,7 +169,9 @@ func (t *Task) validatePorts() error {
 		return tooMany("", "ports", MaxNameLength, len(t.Ports))
 	}
 	for i, p := range t.Ports {
-		if err := CheckName(strings.ReplaceAll(strings.ToLower(p.Label), "_", "-")); err != nil {
+		// Unlike other names, a label may contain capital letters and underscores.
+		asName := strings.ReplaceAll(strings.ToLower(p.Label), "_", "-")
+		if err := CheckName(asName); err != nil {
 			return errorAt(fmt.Sprintf("port %q", p.Label), "port label %.80q %w", p.Label, err)
 		}
 		if i > 0 && t.Ports[i-1].Label == p.Label {

@@ -62,8 +62,15 @@ func (q Quota) With(change Quota) Quota {
 	if previews != nil {
 		domain = cmp.Or(domain, q.PreviewDomain)
 	}
-	return Quota{pick(q.CPU, change.CPU), pick(q.Memory, change.Memory), pick(q.Instances, change.Instances),
-		pick(q.Stored, change.Stored), hosts, previews, domain}
+	return Quota{
+		CPU:           pick(q.CPU, change.CPU),
+		Memory:        pick(q.Memory, change.Memory),
+		Instances:     pick(q.Instances, change.Instances),
+		Stored:        pick(q.Stored, change.Stored),
+		Hosts:         hosts,
+		Previews:      previews,
+		PreviewDomain: domain,
+	}
 }
 
 // StoredLimit returns how many bytes the namespace with this quota may store.
@@ -192,8 +199,8 @@ func coversHost(entry, host string) bool {
 	return IsWildcardHost(entry) && strings.HasSuffix(host, entry[1:])
 }
 
-// ReservedFrom returns a host that a route's host matches, and that q assigns more narrowly than the claimant's quota
-// does, or "". Namespaces with the same entry share it.
+// ReservedFrom returns a host that the route's host matches and that q reserves, or "". q reserves a host if it has a
+// more specific entry for that host than the claimant's quota has. Namespaces with the same entry share its hosts.
 func (q Quota) ReservedFrom(claimant Quota, host string) string {
 	if q.hostSpecificity(host) > claimant.hostSpecificity(host) {
 		return host

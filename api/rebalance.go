@@ -157,7 +157,7 @@ func (b *RebalanceBudget) Check() error {
 		return Errorf(CodeInvalid, "%w", outOfRange("max-moves", 1, MaxRebalanceMoves, b.MaxMoves))
 	case b.Per < 0 || b.Per > MaxRebalancePer:
 		return Errorf(CodeInvalid, "%w", outOfRange("per", 0, MaxRebalancePer, b.Per))
-	case !(b.MinGain > 0) || b.MinGain > maxMinGain:
+	case !(b.MinGain > 0) || b.MinGain > maxMinGain: // The negation also rejects NaN.
 		return Errorf(CodeInvalid, "min-gain must be positive and at most %d, got %g", maxMinGain, b.MinGain)
 	}
 	return nil

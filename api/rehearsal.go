@@ -101,7 +101,7 @@ func (j *Job) RehearsalJob(t *Task, o *RehearsalOrder) *Job {
 	for i := range c.Checks {
 		c.Checks[i].RestartAfter = 0
 	}
-	for i := range c.Ports { // They only give the checks and the environment their numbers.
+	for i := range c.Ports { // The checks and the environment need the port numbers.
 		c.Ports[i].To = cmp.Or(t.Ports[i].To, t.Ports[i].Static)
 	}
 	c.Constraints = append(c.Constraints, Constraint{Attribute: "attr." + AttrRestic, Operator: OpIsSet})
@@ -125,7 +125,11 @@ func isolatedConfig(t *Task) map[string]any {
 	config := map[string]any{}
 	maps.Copy(config, t.Config)
 	maps.DeleteFunc(config, func(option string, value any) bool {
-		return option == "labels" || option == "ipc_mode" || len(HostSettings(map[string]any{option: value})) > 0
+		if option == "labels" || option == "ipc_mode" {
+			return true
+		}
+		hostSettings := HostSettings(map[string]any{option: value})
+		return len(hostSettings) > 0
 	})
 	config["network_mode"] = ModeNone
 	return config

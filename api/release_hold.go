@@ -97,7 +97,8 @@ func WithReleaseHolds(jobs []*Job, versions func(job string) []*Job) []*Job {
 	needed := map[*Job][]string{}
 	for _, j := range jobs {
 		for _, name := range j.PendingReleases(versions(j.Name)) {
-			needed[j] = append(needed[j], j.WithDependencies(name)[1:]...)
+			dependencies := j.WithDependencies(name)[1:] // The first element is the task itself.
+			needed[j] = append(needed[j], dependencies...)
 			for _, code := range j.Task(name).Code() {
 				steps = append(steps, ReleaseHold{StepJob: j.Name, StepTask: name, Code: code})
 			}
@@ -118,7 +119,7 @@ func WithReleaseHolds(jobs []*Job, versions func(job string) []*Job) []*Job {
 }
 
 // withEarlierSteps adds the steps that j's stored versions still wait for, unless they have been removed. Otherwise,
-// code that a step has rejected could start with a later file in which the step's task has other code.
+// a later file could give the step's task other code, and so let j start code for which the step has failed.
 func withEarlierSteps(steps []ReleaseHold, j *Job, submitted []*Job, versions func(string) []*Job) []ReleaseHold {
 	exists := func(h ReleaseHold) bool {
 		owner := versions(h.StepJob)
@@ -186,6 +187,7 @@ func (j *Job) WithoutHolds(owner *Job, t *Task) *Job {
 		return j
 	}
 	next := *j
-	next.Holds = append([]ReleaseHold(nil), slices.DeleteFunc(slices.Clone(j.Holds), ends)...)
+	remaining := slices.DeleteFunc(slices.Clone(j.Holds), ends)
+	next.Holds = append([]ReleaseHold(nil), remaining...) // nil if none remain
 	return &next
 }

@@ -19,7 +19,7 @@ type Resources struct {
 	CPUMax    int64 `json:",omitempty"` // limit in thousandths of a core, or 0 for none
 }
 
-// maxMemoryFactor limits MemoryMax to a multiple of Memory under a quota. That only counts Memory, so without this
+// maxMemoryFactor limits MemoryMax to a multiple of Memory under a quota. A quota only counts Memory, so without this
 // limit a tiny reservation could take a whole node.
 const maxMemoryFactor = 4
 
@@ -32,8 +32,8 @@ func (r Resources) MemoryLimit() int64 {
 	return max(r.Memory, r.MemoryMax)
 }
 
-// UnderQuota returns what a container gets in a namespace with a memory quota. It always has a limit there, and
-// reserves enough of it.
+// UnderQuota returns what a container gets in a namespace with a memory quota. There, it always has a limit, and it
+// reserves at least the limit divided by maxMemoryFactor.
 func (r Resources) UnderQuota() Resources {
 	if r.MemoryMax == Unlimited {
 		r.MemoryMax = max(DefaultMemoryMax, maxMemoryFactor*r.Memory)
@@ -89,12 +89,17 @@ func (r Resources) Shortfall(free Resources) (name, wanted, seen string) {
 
 func (r Resources) validate(driver string) error {
 	cores := func(n int64) string { return FormatCPU(n) + " cores" }
-	for _, amount := range []struct {
+	amounts := []struct {
 		key          string
 		value, least int64
 		format       func(int64) string
-	}{{"cpu", r.CPU, 1, cores}, {"memory", r.Memory, MinMemory, FormatMiB}, {"disk", r.Disk, 0, FormatMiB},
-		{"swap", r.Swap, 0, FormatMiB}} {
+	}{
+		{"cpu", r.CPU, 1, cores},
+		{"memory", r.Memory, MinMemory, FormatMiB},
+		{"disk", r.Disk, 0, FormatMiB},
+		{"swap", r.Swap, 0, FormatMiB},
+	}
+	for _, amount := range amounts {
 		got := amount.format(amount.value)
 		switch {
 		case amount.value < 0:
@@ -131,7 +136,7 @@ func (r Resources) validateMemoryMax(driver string) error {
 }
 
 func (r Resources) validateCPUMax(driver string) error {
-	const least, most = 10, 10_000_000 // The kernel grants no less than a millisecond in a tenth of a second.
+	const least, most = 10, 10_000_000 // The kernel's smallest CPU quota is 1 ms per 100 ms.
 	if r.CPUMax == 0 {
 		return nil
 	}

@@ -12,7 +12,8 @@ const (
 // MayEnd reports whether a service's instances are left alone once they have completed or failed.
 func (t *Task) MayEnd() bool { return t.Restart.Condition != "" }
 
-// MayComplete reports whether exit code 0 completes an instance of the task. It never does if visitors rely on it.
+// MayComplete reports whether exit code 0 completes an instance of the task. In a service, it never does if the task
+// has a route or an exposed port.
 func (j *Job) MayComplete(t *Task) bool {
 	if j.Type.Completes() {
 		return true

@@ -35,10 +35,14 @@ func (j *Job) StaticPortClaims(exposed []int) (claims []RouteClaim) {
 			if p.Static != 0 {
 				claims = append(claims, p.Claim(j.Name, t.Name))
 			}
-			for i := 0; p.Count > 0 && i < len(exposed); i++ {
-				if one := p; p.Holds(exposed[i]) {
-					one.Static = exposed[i]
-					claims = append(claims, one.Claim(j.Name, t.Name))
+			if p.Count <= 0 {
+				continue
+			}
+			for _, number := range exposed {
+				if p.Holds(number) {
+					single := p
+					single.Static = number
+					claims = append(claims, single.Claim(j.Name, t.Name))
 				}
 			}
 		}

@@ -58,7 +58,8 @@ func (g Gateway) namesPort(p ServicePort) bool {
 const maxAuthHeaders = 32
 
 func (r *Route) validateGateway() error {
-	if r.Auth == "" { // A condition may choose no gateway. The headers are then only removed from requests.
+	if r.Auth == "" {
+		// A condition in the task file may leave auth empty. The edge then only removes AuthHeaders from requests.
 		return r.validateAuthHeaders()
 	}
 	if len(r.Auth) > maxText || !r.Gateway().wellFormed() {

@@ -52,7 +52,11 @@ const MinGuestMemory = 256
 
 // GuestMemory returns what QEMU and its page tables leave to the guest, in MiB. It starts from the reservation and not
 // from the limit, because a guest fills all of its memory with its page cache.
-func GuestMemory(r Resources) int64 { return r.Memory - 160 - r.Memory/128 }
+func GuestMemory(r Resources) int64 {
+	const qemuOverhead = 160 // MiB
+	pageTables := r.Memory / 128
+	return r.Memory - qemuOverhead - pageTables
+}
 
 func (t *Task) validateSandbox() error {
 	switch {

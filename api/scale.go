@@ -198,14 +198,13 @@ func (s *Scale) validate() error {
 		return errorAt("time_zone", "%w", err)
 	}
 	for _, at := range s.At {
-		_, err := cron.Parse(at.Cron)
 		if !printableUpTo(at.Cron, maxKey) || strings.TrimSpace(at.Cron) == "" {
 			return errorAt("at", `invalid cron expression %.40q: use a schedule such as "0 8 * * mon-fri"`, at.Cron)
 		}
-		if err == nil {
-			err = s.checkLimits(at.Min, at.Max)
+		if _, err := cron.Parse(at.Cron); err != nil {
+			return inBlock(fmt.Sprintf("at %q", at.Cron), err)
 		}
-		if err != nil {
+		if err := s.checkLimits(at.Min, at.Max); err != nil {
 			return inBlock(fmt.Sprintf("at %q", at.Cron), err)
 		}
 	}

@@ -84,7 +84,9 @@ type SecretBatch struct {
 
 // Complete validates the batch, and makes its names canonical.
 func (b *SecretBatch) Complete() error {
-	names, values, size := sortedKeys(b.Values), map[string][]byte{}, 0
+	names := sortedKeys(b.Values)
+	values := map[string][]byte{}
+	size := 0
 	if len(names) == 0 || len(names) > maxBatchSecrets {
 		return Errorf(CodeInvalid, "set between 1 and %d secrets at once, got %d", maxBatchSecrets, len(names))
 	}

@@ -123,9 +123,11 @@ func (t *Task) validateSecretReferences() error {
 		}
 		for _, name := range secretsIn(text) {
 			total++
-			if err := CheckSecretReference(name); err != nil && sensitive {
+			err := CheckSecretReference(name)
+			if err != nil && sensitive {
 				return errorAt(key, "%s: the sensitive value contains an invalid reference to a secret", key)
-			} else if err != nil {
+			}
+			if err != nil {
 				return errorAt(key, "%s: %w", key, err)
 			}
 		}

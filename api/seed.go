@@ -32,7 +32,8 @@ const (
 // HasContent reports whether the seed would fill a new volume.
 func (s Seed) HasContent() bool { return s.Digest != "" && s.Use != SeedListed }
 
-// EditConsent is what Consent.Loss names to go on without the edits to a volume's seed. It covers nothing else.
+// EditConsent returns the Consent.Loss entry with which a user skips the edits to a volume's seed. It covers no other
+// loss.
 func EditConsent(volume string) string { return volume + "/edit" }
 
 // SeedStatus is what the command line has to know about a volume before it packs the volume's seed.

@@ -36,8 +36,8 @@ func (s SensitiveValues) List(field string, list []string) []string {
 	return list
 }
 
-// Config returns a copy of a driver's options with their real values. It leaves all options alone that servers check or
-// authorize, because the servers would have judged the placeholder.
+// Config returns a copy of a driver's options with their real values. It only fills in entrypoint and labels. The
+// servers check or authorize other options, and they would have checked the placeholder instead of the real value.
 func (s SensitiveValues) Config(config map[string]any) map[string]any {
 	config = maps.Clone(config)
 	if words, _ := OptionStrings(config["entrypoint"]); len(words) > 0 {

@@ -47,8 +47,8 @@ func ResolveServiceName(own, name string) string {
 	return name + "." + own + ".ns"
 }
 
-// ServiceHost returns the host name under which a caller in the namespace own reaches a result of ServiceName. It only
-// mentions another namespace, so that a file which has it stays right for staging and previews.
+// ServiceHost returns the host name under which a caller in the namespace own reaches a result of ServiceName. The
+// name leaves out the caller's own namespace, so that a task file with this name also works in staging and previews.
 func ServiceHost(own, name string) string {
 	namespace, short := SplitServiceName(DefaultNamespace, name)
 	if namespace == own {
@@ -88,11 +88,14 @@ func (n *Node) LoopbackAlias() string {
 	if address.Unmap().Is4() {
 		b = address.As4()
 	}
+	// The second byte is usually 0. Its high two bits go into the alias's first byte, and its low six bits select the
+	// /30 subnet in the last byte.
 	return netip.AddrFrom4([4]byte{firstAliasByte + b[1]>>6, b[2], b[3], b[1]<<2 + 1}).String()
 }
 
 // IsLoopbackAlias reports whether ip is in the loopback alias range.
 func IsLoopbackAlias(ip string) bool {
 	address, err := netip.ParseAddr(ip)
-	return err == nil && address.Is4() && address.As4()[0]&^3 == firstAliasByte
+	const lowBits = 0b11 // the bits of the first byte that lie outside a /6 prefix
+	return err == nil && address.Is4() && address.As4()[0]&^lowBits == firstAliasByte
 }

@@ -215,8 +215,8 @@ func durationOr(text string, otherwise time.Duration) time.Duration {
 
 // ReplaceCredentials returns a copy of s in which replace has changed each credential, including the empty ones.
 //
-// The place identifies a credential together with those who get to see it. A stored credential is only valid in its
-// place, so that nobody can have it sent to a host of their own.
+// The place identifies a credential and the host that receives it. A stored credential is only valid in its place.
+// Otherwise, a user could change the host and have the stored credential sent to their own machine.
 func (s Settings) ReplaceCredentials(replace func(place string, value Credential) Credential) *Settings {
 	visit := func(c *Credential, place ...string) { *c = replace(fmt.Sprintf("%q", place), *c) }
 	s.Backups = slices.Clone(s.Backups)

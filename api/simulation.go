@@ -151,11 +151,15 @@ type Fill struct {
 // Fullest finds the most heavily used resource. It returns the percentage that is reserved and the resource's name. The
 // percentage is 0 if there are no resources.
 func (f *Fill) Fullest() (percent float64, resource string) {
-	for _, r := range []struct {
+	resources := []struct {
 		name        string
 		held, total int64
-	}{{"CPU", f.Held.CPU, f.Total.CPU}, {"memory", f.Held.Memory, f.Total.Memory},
-		{"disk", f.Held.Disk, f.Total.Disk}} {
+	}{
+		{"CPU", f.Held.CPU, f.Total.CPU},
+		{"memory", f.Held.Memory, f.Total.Memory},
+		{"disk", f.Held.Disk, f.Total.Disk},
+	}
+	for _, r := range resources {
 		if r.total <= 0 {
 			continue
 		}

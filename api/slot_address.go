@@ -15,7 +15,9 @@ func (j *Job) canonicalizeStableAddress(t *Task) {
 		return
 	}
 	text, _ := json.Marshal(t) // Validation refuses a task that can't be encoded.
-	t.StableAddress = bytes.Count(text, []byte(AddressVariable)) > bytes.Count(text, []byte(AddressVariable+"_"))
+	mentions := bytes.Count(text, []byte(AddressVariable))
+	portVariables := bytes.Count(text, []byte(AddressVariable+"_")) // such as CUBE_IP_http
+	t.StableAddress = mentions > portVariables
 }
 
 func (j *Job) validateStableAddress(t *Task) error {

@@ -74,7 +74,8 @@ func (p OIDCProvider) GrantSubject(who string) string {
 
 // HolderSubject returns the Caller.Subject of the person or pipeline with the given claim "sub".
 func (p OIDCProvider) HolderSubject(sub string) string {
-	return fmt.Sprintf("sso:%.16x", sha256.Sum256(fmt.Appendf(nil, "%q %q", p.Issuer, sub)))
+	holder := fmt.Appendf(nil, "%q %q", p.Issuer, sub)
+	return fmt.Sprintf("sso:%.16x", sha256.Sum256(holder))
 }
 
 // Suspends reports whether g was made for a provider that the settings no longer have.
@@ -102,8 +103,8 @@ func (s ClaimSet) IsPerson() bool {
 	return s.Claims[0].Name == "email" || s.Claims[0].Name == "sub"
 }
 
-// CanonicalEmail returns an address in lower case. It only changes ASCII letters, or a stranger's address with a
-// Kelvin sign would become one with a "k".
+// CanonicalEmail returns an address in lower case. It only changes ASCII letters. Unicode's rules turn the Kelvin
+// sign into "k", so a stranger could register an address that matches somebody else's.
 func CanonicalEmail(address string) string {
 	lower := []byte(address)
 	for i, c := range lower {

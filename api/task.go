@@ -176,7 +176,8 @@ func (j *Job) RenamedIn(other *Job, task string) *Task {
 func (t *Task) TimeToStop() time.Duration {
 	total := max(t.ShutdownDelay, t.DrainTimeout()) + t.KillTimeout
 	for i := range t.Parts {
-		switch p := &t.Parts[i]; p.Kind {
+		p := &t.Parts[i]
+		switch p.Kind {
 		case KindSidecar:
 			total += t.KillTimeout
 		case KindPoststop:

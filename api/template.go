@@ -173,8 +173,11 @@ func (t *Task) checkDestination(f Template, others []Template) error {
 		return fmt.Errorf("the %s driver only supports files in %s, which is available to the program as ${%s}",
 			t.Driver, SecretsDirectory, SecretsVariable)
 	}
-	for _, reserved := range []string{"/proc", "/sys", "/dev", "/etc/passwd", "/etc/group", "/etc/shadow", "/etc/hosts",
-		"/etc/hostname", "/etc/resolv.conf", PayloadDirectory} {
+	reservedPaths := []string{
+		"/proc", "/sys", "/dev", "/etc/passwd", "/etc/group", "/etc/shadow", "/etc/hosts", "/etc/hostname",
+		"/etc/resolv.conf", PayloadDirectory,
+	}
+	for _, reserved := range reservedPaths {
 		if pathsOverlap(file, reserved) {
 			return fmt.Errorf("%s is reserved", reserved)
 		}

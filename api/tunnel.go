@@ -40,14 +40,23 @@ const (
 func (t NodeTunnel) Key() (key [32]byte, ok bool) {
 	raw, _ := base64.StdEncoding.DecodeString(t.PublicKey)
 	copy(key[:], raw)
-	return key, t.Port != 0 && key != [32]byte{} && base64.StdEncoding.EncodeToString(key[:]) == t.PublicKey
+	if t.Port == 0 || key == [32]byte{} {
+		return key, false
+	}
+	canonical := base64.StdEncoding.EncodeToString(key[:]) == t.PublicKey
+	return key, canonical
 }
 
 // SilentPeers returns the private addresses to which the node sends through its tunnel without getting a response.
 func (n *Node) SilentPeers() (peers []netip.Addr) {
+	const maxLength = MaxSilentPeers * len("255.255.255.255 ")
 	list := n.Attributes[AttributeSilentPeers]
-	for text := range strings.FieldsSeq(list[:min(len(list), MaxSilentPeers*len("255.255.255.255 "))]) {
-		if address, err := netip.ParseAddr(text); err == nil && len(peers) < MaxSilentPeers {
+	list = list[:min(len(list), maxLength)]
+	for text := range strings.FieldsSeq(list) {
+		if len(peers) >= MaxSilentPeers {
+			break
+		}
+		if address, err := netip.ParseAddr(text); err == nil {
 			peers = append(peers, address)
 		}
 	}

@@ -33,7 +33,8 @@ func ParseUlimits(option any) ([]Ulimit, error) {
 		}
 		soft, softOK := parseUlimit(softText)
 		hard, hardOK := parseUlimit(hardText)
-		switch { // As an unsigned number, -1 is the largest.
+		// The limits are compared as unsigned numbers, which makes -1 (unlimited) the largest value.
+		switch {
 		case !softOK || !hardOK:
 			return nil, fmt.Errorf(`must set %s to a number, "unlimited" or "soft:hard", got %.40q`, name, values[name])
 		case uint64(soft) > uint64(hard):
@@ -67,7 +68,8 @@ var safeSysctls = [...]string{
 	"net.ipv4.tcp_retries2", "net.ipv4.tcp_rmem", "net.ipv4.tcp_syncookies", "net.ipv4.tcp_tw_reuse",
 	"net.ipv4.tcp_wmem",
 	"net.ipv6.conf.all.disable_ipv6", "net.ipv6.conf.default.disable_ipv6", "net.ipv6.conf.lo.disable_ipv6",
-	// The node drops what a container forwards under another's address. It can't judge ARP, so proxy_arp is not safe.
+	// Forwarding is safe, because the node drops packets that a container sends with a foreign source address. The node
+	// can't check ARP in that way, so proxy_arp is not listed.
 	"net.ipv4.conf.all.forwarding", "net.ipv4.conf.all.rp_filter", "net.ipv4.conf.all.src_valid_mark",
 	"net.ipv4.ip_forward", "net.ipv6.conf.all.forwarding", "net.ipv6.conf.default.forwarding",
 }

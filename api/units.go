@@ -28,10 +28,12 @@ func FormatBytes(n int64) string {
 		return fmt.Sprintf("%d bytes", n)
 	}
 	size, unit := float64(n)/1024, 0
-	for ; size >= 1024 && unit < 3; unit++ {
+	const prefixes = "KMGT"
+	for size >= 1024 && unit < len(prefixes)-1 {
 		size /= 1024
+		unit++
 	}
-	return fmt.Sprintf("%g %ciB", math.Round(size*10)/10, "KMGT"[unit])
+	return fmt.Sprintf("%g %ciB", math.Round(size*10)/10, prefixes[unit])
 }
 
 // FormatShare formats thousandths of a device as a fraction, such as "0.5" for 500.
@@ -44,6 +46,7 @@ func ParseBytes(s string) (int64, error) {
 	digits := strings.TrimRight(text, "iBbKkMmGgTt ")
 	unit := strings.ToLower(strings.TrimSpace(text[len(digits):]))
 	n, err := strconv.ParseFloat(digits, 64)
+	// ParseFloat also accepts exponents, hexadecimal numbers, Inf and NaN. Reject those by their letters.
 	if err != nil || n < 0 || strings.ContainsAny(digits, "eExXpPnN") {
 		return 0, fmt.Errorf("invalid size %.40q: use a size such as 512MiB", s)
 	}

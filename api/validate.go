@@ -21,25 +21,28 @@ func (j *Job) Validate() error {
 		return err
 	}
 	for _, t := range j.Tasks {
-		err := j.validateStableAddress(t)
-		if err == nil {
-			err = j.validateVariables(t)
-		}
-		if err == nil {
-			err = j.validateWriterPerTask(t)
-		}
-		if err != nil {
+		if err := j.validateTaskInCompleteJob(t); err != nil {
 			return Errorf(CodeInvalid, "job %q: %w", j.Name, inBlock(fmt.Sprintf("task %q", t.Name), err))
 		}
 	}
-	err := j.validateSize()
-	if err == nil {
-		err = j.validateTogether()
+	if err := j.validateSize(); err != nil {
+		return Errorf(CodeInvalid, "job %q: %w", j.Name, err)
 	}
-	if err != nil {
+	if err := j.validateTogether(); err != nil {
 		return Errorf(CodeInvalid, "job %q: %w", j.Name, err)
 	}
 	return nil
+}
+
+// validateTaskInCompleteJob runs the checks of a task that ValidateTasks leaves out.
+func (j *Job) validateTaskInCompleteJob(t *Task) error {
+	if err := j.validateStableAddress(t); err != nil {
+		return err
+	}
+	if err := j.validateVariables(t); err != nil {
+		return err
+	}
+	return j.validateWriterPerTask(t)
 }
 
 // ValidateTasks is like Validate but does not check variable references, since that requires the complete job. Use it

@@ -130,7 +130,8 @@ const MaxPatternSize = 20_000
 // PatternSize estimates the number of instructions in a regular expression with its repetitions expanded. It stops
 // counting once MaxPatternSize is exceeded. It doesn't report invalid expressions.
 func PatternSize(pattern string) int {
-	size := 500 * UnicodeClasses(pattern) // They count as large, because parsing them is slow.
+	const classSize = 500 // A Unicode class counts as large, because it is slow to parse.
+	size := classSize * UnicodeClasses(pattern)
 	if size > MaxPatternSize {
 		return size
 	}

@@ -105,11 +105,18 @@ func (r *Route) validateDestination(t *Task) error {
 }
 
 func (r *Route) validateRedirect() error {
-	unused := map[string]bool{"port": r.Port != "", "protocol": r.Protocol != "", "strip": r.Strip,
-		"sticky": r.Sticky, "canary": r.Canary != nil, "request_headers": len(r.RequestHeaders) > 0,
-		"timeout": r.Timeout != 0, "compress": r.Compress}
-	for _, key := range sortedKeys(unused) {
-		if unused[key] {
+	isSet := map[string]bool{
+		"port":            r.Port != "",
+		"protocol":        r.Protocol != "",
+		"strip":           r.Strip,
+		"sticky":          r.Sticky,
+		"canary":          r.Canary != nil,
+		"request_headers": len(r.RequestHeaders) > 0,
+		"timeout":         r.Timeout != 0,
+		"compress":        r.Compress,
+	}
+	for _, key := range sortedKeys(isSet) {
+		if isSet[key] {
 			return errorAt(key, "%s is not allowed with redirect, because the requests never reach the task", key)
 		}
 	}

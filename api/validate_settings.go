@@ -28,7 +28,8 @@ const (
 // Complete canonicalizes and validates the settings. Credentials that they leave out are taken from current. The error
 // names the block, and never quotes a credential.
 func (s *Settings) Complete(current *Settings) error {
-	*s = *s.ReplaceCredentials(func(_ string, c Credential) Credential { // It also copies the blocks.
+	// ReplaceCredentials also copies the blocks, so canonicalize doesn't change the caller's slices.
+	*s = *s.ReplaceCredentials(func(_ string, c Credential) Credential {
 		return Credential(strings.TrimSpace(string(c)))
 	})
 	s.canonicalize()
@@ -109,7 +110,7 @@ func (r RootCertificates) check() error {
 
 func (s *Settings) checkBackups() error {
 	for i, b := range s.Backups {
-		if strings.HasPrefix(b.To, "/") == strings.HasPrefix(b.To, "s3://") {
+		if !strings.HasPrefix(b.To, "/") && !b.IsBucket() {
 			return errors.New(`backup: "to" must be an absolute path on the servers, or a URL such as s3://HOST/BUCKET`)
 		}
 		if b.IsBucket() && strings.ContainsAny(b.To, "@?#") {
@@ -168,8 +169,7 @@ func checkReceiver(address Credential, ca RootCertificates) error {
 	switch {
 	case address.missing():
 		return missingCredential("url")
-	case err != nil, u.Scheme != "http" && u.Scheme != "https", u.Hostname() == "",
-		strings.Contains(string(address), " "):
+	case err != nil || !isWebURL(u) || strings.Contains(string(address), " "):
 		return errors.New("url must be one http:// or https:// URL")
 	}
 	return ca.check()

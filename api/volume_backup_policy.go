@@ -81,8 +81,9 @@ func (j *Job) validateVolumeBackups() error {
 			if r.Backup == nil {
 				continue
 			}
+			other, seen := bySource[r.Source]
 			err := r.validateBackup(j.Type)
-			if other, ok := bySource[r.Source]; err == nil && ok && !sameJSON(other.policy, r.Backup) {
+			if err == nil && seen && !sameJSON(other.policy, r.Backup) {
 				err = errorAt("", "task %q has a different backup block for volume %s: remove one of them", other.task,
 					r.AsDeclared())
 			}

@@ -90,8 +90,8 @@ func (v *Volume) CopyOnNode(node string, state CopyState) *Copy {
 	return v.find(func(c Copy) bool { return c.NodeID == node && c.State == state })
 }
 
-// ContestedCopy returns a conflicting copy if nothing but the order of the nodes' reports speaks against it, or else
-// nil.
+// ContestedCopy returns a conflicting copy of a volume that the servers only know from reports, or else nil. Such a
+// copy may be the right one: it only lost because its node reported later.
 func (v *Volume) ContestedCopy() *Copy {
 	return v.find(func(c Copy) bool { return v.Found && c.State == CopyConflicting })
 }

@@ -26,8 +26,9 @@ func splitCommands(m markdown, parent *page, source []byte) (introduction []byte
 		help, _, _ := strings.Cut(rest, "\n```")
 		p := &page{Label: "cube " + name, Summary: strings.TrimSpace(synopsis), Group: parent.Group, Parent: parent}
 		p.URL, _ = commandURL(slug(p.Label))
-		m.render(p, commandsPage, []byte("# "+p.Label+"\n\n"+p.Summary+"\n\n"+helpToMarkdown(help)+
-			"\n\nSee also the [options that all commands share](#common-options-and-behaviour).\n"))
+		body := "# " + p.Label + "\n\n" + p.Summary + "\n\n" + helpToMarkdown(help) +
+			"\n\nSee also the [options that all commands share](#common-options-and-behaviour).\n"
+		m.render(p, commandsPage, []byte(body))
 		noun, _, _ := strings.Cut(name, " ")
 		byNoun[noun] = append(byNoun[noun], p)
 		commands = append(commands, p)
@@ -78,13 +79,14 @@ func helpProse(text string) string {
 	var out strings.Builder
 	text = strings.Join(strings.Fields(text), " ")
 	for _, m := range helpWord().FindAllStringSubmatch(text, -1) {
+		word, quoted, option := m[0], m[1], m[2]
 		switch {
-		case m[1] != "" || m[2] != "":
-			out.WriteString("`" + m[1] + m[2] + "`")
-		case strings.ContainsAny(m[0], "\\`*_<>[]#&|+-") && len(m[0]) == 1:
-			out.WriteString(`\` + m[0])
+		case quoted != "" || option != "":
+			out.WriteString("`" + quoted + option + "`")
+		case strings.ContainsAny(word, "\\`*_<>[]#&|+-") && len(word) == 1:
+			out.WriteString(`\` + word)
 		default:
-			out.WriteString(m[0])
+			out.WriteString(word)
 		}
 	}
 	return out.String()

@@ -25,7 +25,8 @@ const imagesURL = "/docs/assets/images/"
 // docsAsset returns the file for a path below /docs/assets/. The documentation shares the UI's colors and icon, but
 // serves them from its own URLs because the UI may be turned off or require TLS.
 func docsAsset(urlPath string) string {
-	switch name := strings.TrimPrefix(urlPath, "/docs/assets/"); name {
+	name := strings.TrimPrefix(urlPath, "/docs/assets/")
+	switch name {
 	case "docs.css", "docs.js":
 		return "layout/" + name
 	case "tokens.css":

@@ -63,6 +63,7 @@ func highlightTranscript(code string) string {
 func highlight(tokens *regexp.Regexp, code string) string {
 	var out strings.Builder
 	for m := tokens.FindStringSubmatchIndex(code); m != nil; m = tokens.FindStringSubmatchIndex(code) {
+		// Find the group that has matched. m holds a start and an end for each group, or -1 if it has not matched.
 		group := 1
 		for m[2*group] < 0 {
 			group++

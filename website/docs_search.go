@@ -145,8 +145,11 @@ func (s *indexedSection) score(terms []string, phrase string) (total float64) {
 func snippet(text string, terms []string) string {
 	words := strings.Fields(text)
 	best, most := 0, 0
-	for start := 0; start < len(words) && most < len(terms); start += snippetWords / 3 {
-		passage := normalize(strings.Join(words[start:min(start+snippetWords*2/3, len(words))], " "))
+	// Only search the first two thirds of each candidate, so that some context follows the terms.
+	const step, searched = snippetWords / 3, snippetWords * 2 / 3
+	for start := 0; start < len(words) && most < len(terms); start += step {
+		end := min(start+searched, len(words))
+		passage := normalize(strings.Join(words[start:end], " "))
 		if n := countTerms(passage, terms); n > most {
 			best, most = start, n
 		}

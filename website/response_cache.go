@@ -81,8 +81,10 @@ func (f *resource) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		body, tag = f.gzipped, f.hash+"-gzip"
 	}
 	h.Set("ETag", `"`+tag+`"`)
-	h.Set("Content-Length", strconv.Itoa(len(body)))  // ServeContent omits this header for encoded content.
-	if strings.Contains(r.Header.Get("Range"), ",") { // Each range would get headers forty times its size.
+	h.Set("Content-Length", strconv.Itoa(len(body))) // ServeContent omits this header for encoded content.
+	// Ignore requests for several ranges. Each range gets its own headers, so a small request could cause a response
+	// that is forty times as large.
+	if strings.Contains(r.Header.Get("Range"), ",") {
 		r.Header.Del("Range")
 	}
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(body))
@@ -90,7 +92,8 @@ func (f *resource) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func acceptsGzip(r *http.Request) bool {
 	for choice := range strings.SplitSeq(r.Header.Get("Accept-Encoding"), ",") {
-		if coding, weight, _ := strings.Cut(strings.ReplaceAll(choice, " ", ""), ";q="); coding == "gzip" {
+		coding, weight, _ := strings.Cut(strings.ReplaceAll(choice, " ", ""), ";q=")
+		if coding == "gzip" {
 			q, _ := strconv.ParseFloat(cmp.Or(weight, "1"), 64) // An invalid weight counts as 0.
 			return q > 0
 		}

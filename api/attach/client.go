@@ -92,7 +92,8 @@ func write(w io.Writer, p []byte) error {
 
 // input sends Stdin to the node, subject to flow control.
 func (c *Client) input(ep *endpoint, credit *sendWindow) error {
-	for buffer := make([]byte, maxPayload); ; {
+	buffer := make([]byte, maxPayload)
+	for {
 		n, err := credit.wait(ep.ctx, len(buffer))
 		if err != nil {
 			return err

@@ -75,7 +75,7 @@ func (ep *endpoint) keepAlive(done <-chan struct{}) {
 	for {
 		select {
 		case <-t.C:
-			if !ep.busy.Load() && time.Since(ep.started)-time.Duration(ep.lastRead.Load()) > idleTimeout {
+			if !ep.busy.Load() && ep.sinceLastRead() > idleTimeout {
 				ep.cancel(connectionLost(errors.New("no data received for 1 minute")))
 				return
 			}
@@ -89,6 +89,10 @@ func (ep *endpoint) keepAlive(done <-chan struct{}) {
 			return
 		}
 	}
+}
+
+func (ep *endpoint) sinceLastRead() time.Duration {
+	return time.Since(ep.started) - time.Duration(ep.lastRead.Load())
 }
 
 // read passes each incoming frame to the callback until the connection closes or the callback returns an error.

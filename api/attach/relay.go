@@ -43,7 +43,8 @@ func Relay(ctx context.Context, client io.ReadWriter, command io.ReadWriteCloser
 
 // copyFrames returns errExited once it has copied the exit status.
 func copyFrames(to io.Writer, from io.Reader, active func()) error {
-	for in := (&frameReader{in: from}); ; {
+	in := &frameReader{in: from}
+	for {
 		k, payload, err := in.next()
 		if errors.Is(err, errProtocol) {
 			return api.Errorf(api.CodeInvalid, "%w", err)

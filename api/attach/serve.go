@@ -39,9 +39,10 @@ func Serve(ctx context.Context, conn io.ReadWriteCloser,
 	closed := make(chan struct{})
 	ep.wg.Go(func() {
 		defer close(closed)
-		ep.cancel(ep.read(func(k kind, payload []byte) error {
+		err := ep.read(func(k kind, payload []byte) error {
 			return handleClientFrame(k, payload, in, sizes, signals)
-		}))
+		})
+		ep.cancel(err)
 		conn.Close()
 	})
 	ep.wg.Go(func() { ep.keepAlive(closed) })

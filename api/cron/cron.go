@@ -18,7 +18,10 @@ import (
 )
 
 // Schedule is a parsed cron expression. It is immutable and safe for concurrent use.
-type Schedule struct{ minutes, hours, days, months, weekdays uint64 }
+type Schedule struct {
+	// Each field is a set of values. Bit n is set if the value n matches.
+	minutes, hours, days, months, weekdays uint64
+}
 
 // field describes one of the five fields of a cron expression.
 type field struct {
@@ -81,7 +84,8 @@ func Parse(text string) (*Schedule, error) {
 			*to |= set
 		}
 	}
-	s.weekdays = (s.weekdays | s.weekdays>>7) & (1<<7 - 1)
+	// Both 0 and 7 mean Sunday. Move bit 7 to bit 0.
+	s.weekdays = (s.weekdays | s.weekdays>>7) & everyWeekday
 	if !s.hasDate() {
 		return nil, fmt.Errorf("%.80q does not match any date", text)
 	}
@@ -142,9 +146,12 @@ func (f field) value(text string) (int, error) {
 	return n, nil
 }
 
-const everyDay, everyWeekday = 1<<32 - 2, 1<<7 - 1
-
-const everyHour = 1<<24 - 1
+// The sets that contain all values of a field.
+const (
+	everyHour    = 1<<24 - 1 // bits 0 to 23
+	everyDay     = 1<<32 - 2 // bits 1 to 31
+	everyWeekday = 1<<7 - 1  // bits 0 to 6
+)
 
 const minutesPerDay = 24 * 60
 
@@ -155,8 +162,10 @@ func (s *Schedule) hasDate() bool {
 	}
 	for month := time.January; month <= time.December; month++ {
 		const leapYear = 2000
-		longest := time.Date(leapYear, month+1, 0, 0, 0, 0, 0, time.UTC).Day()
-		if s.months>>month&1 != 0 && bits.TrailingZeros64(s.days) <= longest {
+		// Day 0 of the next month is the last day of this month.
+		lastDay := time.Date(leapYear, month+1, 0, 0, 0, 0, 0, time.UTC).Day()
+		firstScheduledDay := bits.TrailingZeros64(s.days)
+		if s.months>>month&1 != 0 && firstScheduledDay <= lastDay {
 			return true
 		}
 	}
@@ -186,7 +195,8 @@ func (s *Schedule) Next(after time.Time, zone *time.Location) time.Time {
 	if s.hours != everyHour {
 		return next
 	}
-	// A repeated time can only come sooner if it has already occurred once, so it is at most one clock change away.
+	// A schedule for every hour also fires in a repeated hour, so look for a repeated time before next. Its first
+	// occurrence has already passed, so it is at most one clock change away.
 	const longestChange = 3 * time.Hour
 	first := after.Truncate(time.Minute).Add(time.Minute).In(zone)
 	for t := first; t.Before(next) && t.Sub(after) <= longestChange; t = t.Add(time.Minute) {
@@ -254,7 +264,8 @@ func LoadZone(name string) (*time.Location, error) {
 // gap.
 func resolveLocal(wall int64, zone *time.Location) time.Time {
 	const maxOffset = 24 * 60 * 60 // upper bound on a time zone's UTC offset, in seconds
-	for at := time.Unix(wall-maxOffset, 0).In(zone); ; {
+	at := time.Unix(wall-maxOffset, 0).In(zone)
+	for {
 		_, offset := at.Zone()
 		begin, end := at.ZoneBounds()
 		t := wall - int64(offset)

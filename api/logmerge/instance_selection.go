@@ -67,5 +67,10 @@ func jobFinished(status *api.JobStatus) bool {
 	if !status.Job.Stopped && !ended {
 		return false
 	}
-	return !slices.ContainsFunc(status.Allocations, func(a *api.Allocation) bool { return !a.Phase.Terminal() })
+	for _, a := range status.Allocations {
+		if !a.Phase.Terminal() {
+			return false
+		}
+	}
+	return true
 }

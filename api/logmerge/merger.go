@@ -138,16 +138,17 @@ func (m *merger) next(now time.Time) (line *queuedLine, wait time.Duration, done
 	defer m.mu.Unlock()
 	m.streams = slices.DeleteFunc(m.streams, func(s *stream) bool { return s.ended && len(s.queue) == 0 })
 	var first *stream
-	all, full, oldest := true, false, now
+	allHaveLines, anyFull := true, false
+	oldest := now
 	for _, s := range m.streams {
 		if len(s.queue) == 0 {
-			all = false
+			allHaveLines = false
 			continue
 		}
 		if first == nil || s.queue[0].order.Before(first.queue[0].order) {
 			first = s
 		}
-		full = full || s.full()
+		anyFull = anyFull || s.full()
 		if s.queue[0].arrived.Before(oldest) {
 			oldest = s.queue[0].arrived
 		}
@@ -156,13 +157,14 @@ func (m *merger) next(now time.Time) (line *queuedLine, wait time.Duration, done
 		return nil, 0, m.closed && len(m.streams) == 0
 	}
 	// A stream without a queued line may still deliver an earlier one. A full queue can't wait for that.
-	awaitOthers := !all && !full
+	awaitOthers := !allHaveLines && !anyFull
 	if waited := now.Sub(oldest); awaitOthers && waited < m.maxDelay {
 		return nil, m.maxDelay - waited, false
 	}
 	l := first.queue[0]
 	first.queue[0] = queuedLine{}
-	first.queue, first.bytes = first.queue[1:], first.bytes-len(l.Text)
+	first.queue = first.queue[1:]
+	first.bytes -= len(l.Text)
 	select {
 	case first.notFull <- struct{}{}:
 	default:
@@ -202,7 +204,11 @@ func (s *stream) enqueue(line []byte, omitted int) error {
 			if at.After(s.order) {
 				s.order = at
 			}
-			s.queue = append(s.queue, queuedLine{Line{s.instance, at, text, omitted}, s.order, s.merger.now()})
+			s.queue = append(s.queue, queuedLine{
+				Line:    Line{Instance: s.instance, Time: at, Text: text, Omitted: omitted},
+				order:   s.order,
+				arrived: s.merger.now(),
+			})
 			s.bytes += len(text)
 			s.merger.mu.Unlock()
 			s.merger.signal()

@@ -163,8 +163,9 @@ func (r *Reader) Run(ctx context.Context, out Output) error {
 func (r *Reader) followAll(ctx context.Context, status *api.JobStatus) error {
 	request, index := r.request.LogRequest, r.index
 	for first := true; ; first = false {
-		r.attach(ctx, append(allocsToFollow(r.selectAllocs(status), request.Part), r.replaced(status)...), request,
-			r.follow)
+		allocs := allocsToFollow(r.selectAllocs(status), request.Part)
+		allocs = append(allocs, r.replaced(status)...)
+		r.attach(ctx, allocs, request, r.follow)
 		if first {
 			r.notifyIfEmpty()
 		}
@@ -224,7 +225,8 @@ func (r *Reader) attach(ctx context.Context, allocs []*api.Allocation, request a
 		r.attached[a.ID] = true
 		to := r.merger.open(ctx, a)
 		if r.request.MaxLine > 0 {
-			to.Limit = r.request.MaxLine + len(api.AppendLogTime(nil, time.Unix(1, 0)))
+			timestampLength := len(api.AppendLogTime(nil, time.Unix(1, 0)))
+			to.Limit = r.request.MaxLine + timestampLength
 		}
 		f := &Follower{Source: r.source, ID: a.ID, Name: a.Name, Request: request, To: to, Notify: r.out.Notify,
 			resume: to.resume}
@@ -241,10 +243,10 @@ func (r *Reader) attach(ctx context.Context, allocs []*api.Allocation, request a
 // next is like the status method, but can retry while the servers are unreachable.
 func (r *Reader) next(ctx context.Context, index uint64) (*api.JobStatus, uint64, error) {
 	for warned := false; ; warned = true {
-		status, now, err := r.status(ctx, index)
+		status, newIndex, err := r.status(ctx, index)
 		retryable := r.request.RetryOutages && api.IsTransient(err)
 		if !retryable || ctx.Err() != nil {
-			return status, now, err
+			return status, newIndex, err
 		}
 		if !warned && api.IsOutage(err) {
 			r.out.Notify(Notice{Kind: NoticeOutage, Message: "Servers unreachable, retrying: " + err.Error()})

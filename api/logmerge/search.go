@@ -156,9 +156,10 @@ func (l *latestLines) add(e api.LogEntry) {
 func (l *latestLines) trim() {
 	slices.SortStableFunc(l.lines, func(a, b api.LogEntry) int { return strings.Compare(a.Time, b.Time) })
 	first := 0
-	for ; len(l.lines)-first > l.limit || l.bytes > maxTailBytes; first++ {
+	for len(l.lines)-first > l.limit || l.bytes > maxTailBytes {
 		l.bytes -= len(l.lines[first].Text)
 		l.dropped = l.lines[first].Time
+		first++
 	}
 	l.lines = slices.Delete(l.lines, 0, first)
 }

@@ -28,7 +28,7 @@ func StripColors(text []byte) []byte {
 	for ; at >= 0; at = bytes.IndexByte(text, '\x1b') {
 		n := ColorLength(text[at:])
 		if n == 0 {
-			at++
+			at++ // This is not a color code, so keep the escape character.
 		}
 		plain = append(plain, text[:at]...)
 		text = text[at+n:]

@@ -143,7 +143,9 @@ func truncate(r Reason, size, depth int) Reason {
 		return r
 	}
 	for len(r) > size {
-		shorter := r[:strings.LastIndexByte(strings.TrimSuffix(string(r), string(partEnd)), partEnd)+1]
+		trimmed := strings.TrimSuffix(string(r), string(partEnd))
+		lastPartStart := strings.LastIndexByte(trimmed, partEnd) + 1
+		shorter := r[:lastPartStart]
 		if shorter == "" {
 			break
 		}
@@ -173,7 +175,7 @@ func truncate(r Reason, size, depth int) Reason {
 	return r
 }
 
-// filterParts returns the parts of r that are of the given kinds, or else those that are not.
+// filterParts returns the parts of r that are of the given kinds. If matching is false, it returns the other parts.
 func filterParts(r Reason, kinds []Kind, matching bool) Reason {
 	var kept strings.Builder
 	for part := range strings.SplitAfterSeq(string(r), string(partEnd)) {

@@ -45,7 +45,8 @@ var _ api.Cluster = (*Client)(nil)
 
 // NewClient returns a client that uses the Unix socket of an agent on this machine, and makes only one attempt at each
 // request. The address may be http://host:port, host:port, host (port 5555 is assumed) or unix:///path. If it is empty,
-// DefaultAddress is used. Of a list, only the first counts. NewClient does not open a connection.
+// DefaultAddress is used. If it is a list, only the first address is used. NewClient does not open a
+// connection.
 func NewClient(address string) (*Client, error) {
 	c, _, err := newClient(address, "5555")
 	return c, err
@@ -155,8 +156,8 @@ func queryValues(q api.Query) url.Values {
 	return v
 }
 
-// overdueAfter is how long a server may stay silent beyond the wait of a blocking query. The kernel of a frozen server
-// keeps the connection alive.
+// overdueAfter is how long a server may stay silent beyond the wait of a blocking query. TCP doesn't detect a frozen
+// server, because its kernel keeps the connection alive.
 const overdueAfter = time.Minute
 
 func get[T any](ctx context.Context, c *Client, path string, q api.Query) (v T, meta api.ReadMeta, err error) {
@@ -319,7 +320,7 @@ func expand(path, value string) string {
 	return before + url.PathEscape(value) + after
 }
 
-// NodeMetrics asks a node for its metrics in the given namespaces. Of the scraper's headers, the node only gets those
+// NodeMetrics asks a node for its metrics in the given namespaces. It forwards only the scraper's headers
 // that choose the format and the compression. The caller must close the response's body.
 func (c *Client) NodeMetrics(ctx context.Context, namespaces []string, scraper http.Header) (*http.Response, error) {
 	header := http.Header{"Accept": scraper["Accept"], "Accept-Encoding": scraper["Accept-Encoding"]}

@@ -1,7 +1,6 @@
 package rest
 
 import (
-	"cmp"
 	"errors"
 	"io"
 	"io/fs"
@@ -90,11 +89,14 @@ func tokenFromEnvironment(getenv func(string) string, open func(string) (io.Read
 		token, err = readTokenFile(path, open)
 	}
 	if named, ok := errors.AsType[*fs.PathError](err); ok {
-		err = named.Err
+		err = named.Err // source already contains the path.
+	}
+	if err != nil {
+		return "", api.Errorf(api.CodeInvalid, "%s: %w", source, err)
 	}
 	token = strings.TrimSpace(token)
-	if _, invalid := identity.TokenPin(token); err != nil || invalid != nil {
-		return "", api.Errorf(api.CodeInvalid, "%s: %w", source, cmp.Or(err, invalid))
+	if _, err := identity.TokenPin(token); err != nil {
+		return "", api.Errorf(api.CodeInvalid, "%s: %w", source, err)
 	}
 	return token, nil
 }

@@ -39,8 +39,9 @@ func NewTokenClient(address string, credential Credential) (*Client, error) {
 	c.dialer.tls = identity.ClientTLS(credential.Pin, credential.Rotated)
 	list := newServerList(c.dialer.tls, append(hosts, credential.Fallbacks...)...)
 	pooled := newTransport(list.dial)
-	bearer := bearerTransport{secret: credential.Secret, next: pooled,
-		exact: &http.Transport{DialContext: newServerList(c.dialer.tls, hosts[0]).dial, DisableKeepAlives: true}}
+	firstServer := newServerList(c.dialer.tls, hosts[0])
+	exact := &http.Transport{DialContext: firstServer.dial, DisableKeepAlives: true}
+	bearer := bearerTransport{secret: credential.Secret, next: pooled, exact: exact}
 	if len(list.servers) > 1 {
 		bearer.next = &failoverTransport{list: list, next: pooled}
 	}

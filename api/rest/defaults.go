@@ -26,11 +26,12 @@ func (c *Client) withDefaults(s api.Submission) api.Submission {
 	return s
 }
 
-// hasDefaults reports whether a task comes from the servers, a file or api.DefaultTask, so that its zeros are meant.
-// Such a task has all four policies, although the caller may have overwritten one.
+// hasDefaults reports whether a task comes from the servers, a file or api.DefaultTask. The zero values of such a task
+// are intended. It has all four policies, but three are enough, because the caller may have overwritten one.
 func hasDefaults(t *api.Task) bool {
 	policies := []string{t.Restart.Mode, t.Update.Order, t.Migrate.Order, t.Disconnect.Reconcile}
-	return len(slices.DeleteFunc(policies, func(p string) bool { return p == "" })) >= 3
+	set := slices.DeleteFunc(policies, func(p string) bool { return p == "" })
+	return len(set) >= 3
 }
 
 func taskWithDefaults(t api.Task, jobType api.JobType) *api.Task {
@@ -69,7 +70,8 @@ func fillResources(r *api.Resources) {
 
 func fillRestart(r *api.Restart, jobType api.JobType) {
 	d := api.DefaultRestart()
-	if r.Attempts != 0 { // More attempts need room to back off.
+	// A task that sets its attempts gets the long maximum delay of a service, even in a batch job.
+	if r.Attempts != 0 {
 		fill(&r.MaxDelay, max(d.MaxDelay, r.Delay))
 	}
 	if jobType.Completes() && r.Attempts >= 0 && r.Mode != api.RestartDelay {

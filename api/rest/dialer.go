@@ -137,9 +137,10 @@ func (d *dialer) probe(ctx context.Context) error {
 }
 
 func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
-	// Notice after a minute that the server's machine is gone. The default takes two and a half.
+	// Detect a dead server machine after one minute. With Go's defaults, it takes two and a half minutes.
 	probes := net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: 5 * time.Second, Count: 9}
-	return (&net.Dialer{Timeout: dialTimeout, KeepAliveConfig: probes}).DialContext(ctx, "tcp", addr)
+	tcp := &net.Dialer{Timeout: dialTimeout, KeepAliveConfig: probes}
+	return tcp.DialContext(ctx, "tcp", addr)
 }
 
 // dialTLS opens a TLS connection and verifies the server using config.
@@ -174,7 +175,9 @@ func (d *dialer) localNode(ctx context.Context) string {
 		return ""
 	}
 	for _, host := range []string{d.host, strings.TrimPrefix(DefaultAddress, "http://")} {
-		if conn, agent, err := (&dialer{host: host}).greet(ctx); err == nil {
+		withoutToken := &dialer{host: host}
+		conn, agent, err := withoutToken.greet(ctx)
+		if err == nil {
 			conn.Close()
 			return agent.Node
 		}

@@ -45,7 +45,8 @@ func (c *Client) Events(ctx context.Context, r api.EventRequest, handle func(api
 	defer body.Close()
 	var batch api.EventBatch
 	marked := false
-	for lines := json.NewDecoder(bufio.NewReader(body)); ; {
+	lines := json.NewDecoder(bufio.NewReader(body))
+	for {
 		line := EventLine{EventView: &api.EventView{}}
 		err := lines.Decode(&line)
 		betweenBatches := marked && len(batch.Events) == 0

@@ -77,9 +77,10 @@ func (l *serverList) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	first := int(l.preferred.Load())
 	for i := 0; i < len(l.servers) && ctx.Err() == nil; i++ {
 		pos := (first + i) % len(l.servers)
-		alone, next := context.WithTimeout(ctx, headStart)
+		// The next server is tried when this dial has ended, or after headStart.
+		headStartCtx, endHeadStart := context.WithTimeout(ctx, headStart)
 		dials.Go(func() {
-			defer next()
+			defer endHeadStart()
 			s := l.servers[pos]
 			conn, err := dialTLS(ctx, s.address, l.tls)
 			switch {
@@ -93,7 +94,7 @@ func (l *serverList) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 				conn.Close()
 			}
 		})
-		<-alone.Done()
+		<-headStartCtx.Done()
 	}
 	dials.Wait()
 	if conn := winner.Load(); conn != nil {
@@ -105,16 +106,18 @@ func (l *serverList) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	return nil, failures[0]
 }
 
-// frozen reports whether s leaves a handshake unanswered while another server answers. Silence alone proves nothing,
-// because a blocking query is silent too. Nor does TCP, because the kernel of a frozen server keeps connections alive.
+// frozen reports whether s leaves a handshake unanswered while another server answers. Silence is not enough,
+// because a blocking query is silent too. TCP doesn't help either: the kernel of a frozen server keeps connections
+// alive.
 func (l *serverList) frozen(s *server) bool {
 	s.probing.Lock()
 	defer s.probing.Unlock()
 	silent := func() bool { return time.Since(*s.heard.Load()) >= probeAfter }
 	if silent() && time.Since(s.probedAt) >= probeAfter {
-		failure, failed := errors.AsType[net.Error](l.probe(s))
-		s.frozen = failed && failure.Timeout() &&
-			slices.ContainsFunc(l.servers, func(other *server) bool { return other != s && l.probe(other) == nil })
+		netErr, isNetErr := errors.AsType[net.Error](l.probe(s))
+		timedOut := isNetErr && netErr.Timeout()
+		otherAnswers := func(other *server) bool { return other != s && l.probe(other) == nil }
+		s.frozen = timedOut && slices.ContainsFunc(l.servers, otherAnswers)
 		s.probedAt = time.Now()
 	}
 	return s.frozen && silent()
@@ -135,8 +138,8 @@ func (l *serverList) probe(s *server) error {
 type failoverTransport struct {
 	list *serverList
 	next *http.Transport // dials through list
-	// pool stands in for the URL's host, by which net/http keeps its connections. A new value leaves the old ones
-	// behind, including those that are still in use.
+	// pool numbers the current connection pool. net/http keeps one pool for each host, so RoundTrip puts this number
+	// into the URL's host. After an increment, no request reuses an old connection, even one that is busy now.
 	pool atomic.Int64
 }
 
@@ -151,7 +154,8 @@ func (t *failoverTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		for signal.Pause(ctx, probeAfter) {
 			if s := used.Load(); s != nil && t.list.frozen(s) {
 				t.failOverFrom(s, pool)
-				// Any other request, such as a restore, may be what keeps the server so busy.
+				// Only cancel a request that can be repeated. Others, such as a restore, may be the reason why the
+				// server is so busy.
 				if repeatable(r.Method, r.URL.EscapedPath()) {
 					cancel(errFrozen)
 				}
@@ -175,12 +179,13 @@ func (t *failoverTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 // effect.
 func (t *failoverTransport) failOverFrom(s *server, pool int64) {
 	if t.pool.CompareAndSwap(pool, pool+1) {
-		t.list.preferred.Store(int32((slices.Index(t.list.servers, s) + 1) % len(t.list.servers)))
+		next := (slices.Index(t.list.servers, s) + 1) % len(t.list.servers)
+		t.list.preferred.Store(int32(next))
 		t.next.CloseIdleConnections()
 	}
 }
 
-// watchedBody ends the watch on its server when it is closed.
+// watchedBody is a response body. Closing it stops the goroutine that checks whether the server is frozen.
 type watchedBody struct {
 	io.ReadCloser
 	cancel context.CancelCauseFunc

@@ -14,8 +14,10 @@ import (
 )
 
 const (
-	newTokenWait = 15 * time.Second // A node needs two seconds, and ten more if its first attempt fails.
-	maxRefusal   = 64 << 10         // bytes
+	// newTokenWait is how long to wait for the node to provide the new token. The node needs two seconds, and ten more
+	// if its first attempt fails.
+	newTokenWait = 15 * time.Second
+	maxRefusal   = 64 << 10 // bytes
 )
 
 // rereadingTransport keeps a task's requests working when its token is replaced. The servers have done nothing with a
@@ -61,7 +63,7 @@ func (t *rereadingTransport) RoundTrip(r *http.Request) (*http.Response, error) 
 	} else if r.Body != nil && r.Body != http.NoBody {
 		return response, nil // The upload can't be read again.
 	}
-	return t.RoundTrip(r) // Several people may be removed in a row.
+	return t.RoundTrip(r) // The new token may be replaced too.
 }
 
 // awaitOther returns the secret that replaces old, or "" if none arrives.

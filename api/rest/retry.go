@@ -37,7 +37,8 @@ type RetryPolicy struct {
 // this by itself. With any other, give all attempts of a write the same [api.WriteMeta.RequestID].
 func Retry[T any](ctx context.Context, p RetryPolicy, request func() (T, error)) (T, error) {
 	var giveUp time.Time
-	for try, interruptions := 0, 0; ; try++ {
+	interruptions := 0
+	for try := 0; ; try++ {
 		v, err := request()
 		if err == nil {
 			return v, nil
@@ -58,7 +59,8 @@ func Retry[T any](ctx context.Context, p RetryPolicy, request func() (T, error))
 		}
 		if interrupted {
 			interruptions++
-		} else if interruptions > 0 { // The last error would claim that nothing was changed.
+		} else if interruptions > 0 {
+			// An interrupted attempt may have been applied, so the error must not claim that nothing was changed.
 			err = api.Errorf(api.CodeUnknown, "an attempt was interrupted, and the last one failed: %w", err)
 		}
 		if time.Now().After(giveUp) {
@@ -96,12 +98,13 @@ func retrying[T any](ctx context.Context, c *Client, method, target string, requ
 	if !c.retries {
 		return request()
 	}
-	return Retry(ctx, RetryPolicy{Timeout: retryTimeout, Retryable: func(err error, try int) bool {
+	retryable := func(err error, try int) bool {
 		if api.NothingWritten(err) {
 			return true
 		}
 		return repeatable(method, target) && Retryable(err, try > 0 || c.reached.Load())
-	}}, request)
+	}
+	return Retry(ctx, RetryPolicy{Timeout: retryTimeout, Retryable: retryable}, request)
 }
 
 // repeatable reports whether a request may be sent again, although it may have been applied. A new route is not
@@ -115,7 +118,7 @@ func repeatable(method, target string) bool {
 		"/v1/nodes/{id}/eligibility")
 }
 
-// writesNothing reports whether a request is only a question.
+// writesNothing reports whether a request is read-only.
 func writesNothing(method, target string) bool {
 	return method == http.MethodGet || isOneOf(target,
 		"/v1/validate", "/v1/plan", "/v1/simulate", "/v1/fmt", "/v1/variables", "/v1/rebalance/plan",

@@ -59,7 +59,7 @@ func (c *Client) RehearseVolumeBackup(ctx context.Context, name string, r api.Re
 	return last.Rehearsal, err
 }
 
-// PlanNodeRecovery says how the cluster can go on without a lost node, given by name or ID. It changes nothing, and
+// PlanNodeRecovery says how the cluster can continue without a lost node, given by name or ID. It changes nothing, and
 // needs no store. It returns [api.CodeConflict] if the node is connected.
 func (c *Client) PlanNodeRecovery(ctx context.Context, node string) (*api.NodeRecovery, error) {
 	v, _, err := get[*api.NodeRecovery](ctx, c, expand("/v1/nodes/{id}/recovery", node), api.Query{})
@@ -76,7 +76,8 @@ func (c *Client) lastUpdate(ctx context.Context, path string, request any,
 		return BackupUpdate{}, err
 	}
 	defer resp.Body.Close()
-	for lines := json.NewDecoder(resp.Body); ; {
+	lines := json.NewDecoder(resp.Body)
+	for {
 		var u BackupUpdate
 		err := lines.Decode(&u)
 		switch {

@@ -38,7 +38,9 @@ func (e *WaitError) Error() string {
 	if len(e.Reasons) == 0 {
 		return e.Summary
 	}
-	return e.Summary + ": " + strings.Join(strings.Fields(strings.Join(e.Reasons, "; ")), " ")
+	reasons := strings.Join(e.Reasons, "; ")
+	oneLine := strings.Join(strings.Fields(reasons), " ")
+	return e.Summary + ": " + oneLine
 }
 
 // Unwrap returns e.Err.
@@ -50,7 +52,7 @@ func (e *WaitError) Unwrap() error { return e.Err }
 //
 // It returns a [*WaitError] for the first job that has failed, has been replaced, waits for a person, or isn't ready
 // when ctx ends. Cube may keep trying after a failure; see [api.Readiness.Retrying]. Once it has read a job, Wait
-// outlasts any outage, so give ctx a deadline.
+// keeps retrying during an outage, so give ctx a deadline.
 func (c *Client) Wait(ctx context.Context, jobs ...api.RegisteredJob) error {
 	for _, job := range jobs {
 		if err := c.waitFor(ctx, job.Name, job.Version); err != nil {
@@ -130,7 +132,8 @@ func WatchJob(ctx context.Context, client api.Jobs, name string) iter.Seq2[*api.
 			}
 			q = api.Query{} // After an error, the next query returns at once.
 			if err == nil {
-				q = api.Query{Index: meta.Index, Wait: min(watchWait, cmp.Or(status.Readiness.RecheckIn, watchWait))}
+				recheckIn := cmp.Or(status.Readiness.RecheckIn, watchWait)
+				q = api.Query{Index: meta.Index, Wait: min(watchWait, recheckIn)}
 			}
 		}
 	}

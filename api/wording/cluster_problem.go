@@ -13,7 +13,8 @@ import (
 	"cube/internal/model"
 )
 
-// machineID makes one problem of the states that a machine goes through on its way down.
+// machineID returns the problem ID for a node's state. Rebooting, unhealthy, disconnected and down share this ID, so
+// they count as one problem.
 func machineID(n *api.Node) string { return "machine/" + n.ID }
 
 // NodeDownProblem describes a node that is down. If other such nodes have its name, the hint uses its ID.
@@ -43,7 +44,7 @@ const (
 	LeaveDNS    = "While the machine is down, take its address out of the DNS records that you keep by hand."
 )
 
-// faultEffect is what follows from a fault that is no outage.
+// faultEffect describes the effect of a driver fault that is not an outage; see api.DriverFault.Outage.
 const faultEffect = "The node gets no new containers. Running instances stay, and those without data that can't start again move to other nodes."
 
 // NodeDiskProblems describes the disks of a node that are running out of room.
@@ -141,12 +142,13 @@ func StuckDrainProblem(n *api.Node, stuck *api.DrainingInstance) api.Problem {
 // StoredDataProblem returns the problem of a namespace that is near or above its limit of stored data.
 func StoredDataProblem(n *api.Namespace) api.Problem {
 	limit := n.Quota.StoredLimit(api.RootNamespace(n.Name))
+	suggestedMiB := 2 * (n.StoredBytes>>20 + 1) // twice the current use
 	p := api.Problem{Kind: "stored-data",
 		Object: api.ProblemNamespace, Name: n.Name, Severity: api.SeverityWarning,
 		Summary: "Stored data is near its limit",
 		Reason:  fmt.Sprintf("It stores %s of %s on the servers. At the limit, new job versions are refused. At 125%%, periodic runs are skipped.", api.FormatBytes(n.StoredBytes), api.FormatBytes(limit)),
 		Hint: fmt.Sprintf("Purge old jobs, delete unused secrets, or run 'cube namespace set %s -stored %dMiB'.",
-			n.Name, 2*(n.StoredBytes>>20+1))}
+			n.Name, suggestedMiB)}
 	if n.StoredBytes >= limit {
 		p.Severity = api.SeverityError
 		p.Summary = "Stored data has reached its limit"

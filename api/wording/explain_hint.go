@@ -88,12 +88,12 @@ func volumeLimit(d *api.TaskDiagnosis) string {
 			volumes = append(volumes, f.Name)
 		}
 	}
+	lacksVolume := func(f api.FilterFailure) bool {
+		return f.Kind == api.FilterVolume || f.Kind == api.FilterVolumeData
+	}
 	var left []string
 	for i := range d.Nodes {
-		if !slices.ContainsFunc(
-			d.Nodes[i].Failures,
-			func(f api.FilterFailure) bool { return f.Kind == api.FilterVolume || f.Kind == api.FilterVolumeData },
-		) {
+		if !slices.ContainsFunc(d.Nodes[i].Failures, lacksVolume) {
 			left = append(left, d.Nodes[i].Name)
 		}
 	}

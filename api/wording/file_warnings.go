@@ -65,7 +65,8 @@ func warnAboutTraffic(t *api.Task, warn func(summary, hint string)) {
 	}
 }
 
-// warnAboutServiceNames finds a name without a namespace in a task that the DNS server can't tell from the node itself.
+// warnAboutServiceNames warns if a task on the node's network uses a service name without a namespace. The DNS server
+// can't tell such a task from the node itself, so it looks in the default namespace.
 func warnAboutServiceNames(t *api.Task, warn func(summary, hint string)) {
 	if !api.TraitsOf(t.Driver).HostNetwork() && api.NetworkModeOf(t.Config) != api.ModeHost {
 		return
@@ -77,14 +78,17 @@ func warnAboutServiceNames(t *api.Task, warn func(summary, hint string)) {
 			texts = append(texts, tmpl.Data)
 		}
 	}
-	if all := strings.Join(texts, " "); strings.Count(all, "."+api.Zone) > strings.Count(all, ".ns."+api.Zone) {
+	all := strings.Join(texts, " ")
+	names := strings.Count(all, "."+api.Zone)
+	namesWithNamespace := strings.Count(all, ".ns."+api.Zone)
+	if names > namesWithNamespace {
 		warn("on the node's network, a service name without a namespace leads to the default namespace",
 			"Write it as in db.shop.${CUBE_NAMESPACE}.ns."+api.Zone+".")
 	}
 }
 
-// LabelWarnings says what makes routes when a job first gets Traefik's labels. It says so only once, because the labels
-// are right for those who run Traefik. current is nil for a new job.
+// LabelWarnings warns that Cube makes no routes from Traefik's labels. It only warns when a job first gets them,
+// because the labels are right for users who run Traefik. current is nil for a new job.
 func LabelWarnings(current, j *api.Job) []api.Problem {
 	if !hasTraefikLabels(j) {
 		return nil
@@ -140,8 +144,8 @@ func warnAboutGuest(t *api.Task, kind api.JobType, warn func(summary, hint strin
 	}
 }
 
-// StartOverWarnings warns that a stopped batch job with several instances doesn't go on where it was. current may be
-// nil.
+// StartOverWarnings warns that a stopped batch job with several instances starts over instead of resuming. current may
+// be nil.
 func StartOverWarnings(current, next *api.Job) []api.Problem {
 	if current == nil || !current.Stopped {
 		return nil

@@ -31,7 +31,8 @@ func foreignError(text string) string {
 		}
 		return hash[:shortHash]
 	})
-	text = saysTimeout.ReplaceAllString(emptyLinks.ReplaceAllString(text, ""), "$1")
+	text = emptyLinks.ReplaceAllString(text, "")
+	text = saysTimeout.ReplaceAllString(text, "$1")
 	text = failedDial.ReplaceAllString(text, "cannot reach $1: ")
 	text = missingManifest.ReplaceAllString(text, " not found")
 	return strings.ReplaceAll(text, "context deadline exceeded", "timed out")

@@ -77,7 +77,9 @@ func whyNotPlaced(e *api.Explanation) string {
 	for i := range e.Filters {
 		reasons[i] = filterCount(e, i)
 	}
-	return strings.TrimSuffix("No node can run task "+e.Task+": "+strings.Join(append(reasons, note), "; "), "; ")
+	reasons = append(reasons, note)
+	text := "No node can run task " + e.Task + ": " + strings.Join(reasons, "; ")
+	return strings.TrimSuffix(text, "; ") // The note may be empty.
 }
 
 // whatWouldFit is like remedy, but reports how much to request rather than how much is missing.
@@ -164,7 +166,9 @@ func UnreachableProblem(f *FailingInstances) api.Problem {
 // FailureProblem describes instances that cannot start, keep exiting or have failed. t is their task.
 func FailureProblem(f *FailingInstances, t *api.Task) api.Problem {
 	logs := "'cube task logs " + f.Row.Job + "'"
-	state, verb, severity := "crashing", "has been restarted "+count(int(f.Row.Restarts), "time"), api.SeverityError
+	state := "crashing"
+	verb := "has been restarted " + count(int(f.Row.Restarts), "time")
+	severity := api.SeverityError
 	kind := api.KindCrashing
 	switch {
 	case f.Row.Phase == api.PhaseFailed:
@@ -371,8 +375,8 @@ func DuringUpdate(p api.Problem, s *api.JobSummary) api.Problem {
 	return p
 }
 
-// WithRevertHint adds the way back to the problem of a job that has a stable version. It names that version,
-// because the same hint for another job of the run would otherwise go back a second time.
+// WithRevertHint adds the command that reverts the job to its stable version. The command names the version, because a
+// revert also covers the other jobs of the run. Following their hints too would otherwise revert a second time.
 func WithRevertHint(p api.Problem, version uint64) api.Problem {
 	hint := fmt.Sprintf("To go back to the last stable version, run 'cube task revert %s %d'.", p.Name, version)
 	p.Hint = strings.TrimSpace(p.Hint + " " + hint)

@@ -188,7 +188,8 @@ func writtenTo(l *api.Loss) string {
 	return cmp.Or(l.HostPath, "volume "+l.Data.Volume)
 }
 
-// MachineAlive is the message of an api.LossSecondWriter that no statement can settle.
+// MachineAlive is the message of an api.LossSecondWriter for a machine that is evidently still on. sign is the
+// evidence.
 func MachineAlive(l *api.Loss, n *api.Node, sign string) string {
 	if n.Restored {
 		return fmt.Sprintf("%s is still on (%s), but has not connected since the servers were rebuilt, so it may be writing to %s. If these servers replace the old ones, reconnect the machine or switch it off. If they are only a rehearsal, run 'cube node remove -force %[1]s' on them", l.Data.NodeName, sign, writtenTo(l))

@@ -39,8 +39,10 @@ func NodeProblems(n *api.Node, disconnected bool) []string {
 	if n.AgentName != "" {
 		out = append(out, fmt.Sprintf("its agent uses the name %s. Restart the agent with -name %s, or use 'cube node rename' if you made this change", n.AgentName, n.Name))
 	}
-	for _, name := range []string{"client.trouble", "container.trouble", "edge.trouble", "names.trouble",
-		"driver.docker.trouble"} {
+	troubleAttributes := []string{
+		"client.trouble", "container.trouble", "edge.trouble", "names.trouble", "driver.docker.trouble",
+	}
+	for _, name := range troubleAttributes {
 		if reason := n.Attributes[name]; reason != "" {
 			out = append(out, reason)
 		}

@@ -50,12 +50,13 @@ func ProblemsOpened(all []api.Problem) string {
 	}
 	text := severityLabel(severity) + count(len(all), "new problem") + ". For causes and fixes, run 'cube status'.\n"
 	if len(sites) > 0 {
-		text += "Affected sites: " + brief.List(slices.Compact(slices.Sorted(slices.Values(sites))), 10) + "\n"
+		slices.Sort(sites)
+		text += "Affected sites: " + brief.List(slices.Compact(sites), 10) + "\n"
 	}
 	return text + byKind(all)
 }
 
-// NodeRemoved keeps the end of a node's problem from sounding like the node's return.
+// NodeRemoved explains why a removed node's problem has ended. Without it, readers would think that the node is back.
 const NodeRemoved = "This has ended because the node was removed from the cluster."
 
 // ProblemEnded is the message about the end of a problem. p.Reason may say why it has ended. returns is how often it

@@ -10,7 +10,8 @@ import (
 
 // RouteFailure says what the visitors of a failing route get, and why.
 func RouteFailure(f api.RouteFailure) string {
-	share := fmt.Sprintf("about %d%% of requests", min(95, (f.Percent+2)/5*5))
+	rounded := (f.Percent + 2) / 5 * 5 // to the nearest multiple of 5
+	share := fmt.Sprintf("about %d%% of requests", min(95, rounded))
 	if f.Percent == 100 {
 		share = "all requests"
 	}

@@ -74,8 +74,16 @@ type outcomeCount struct {
 
 func simulationSummary(s *api.Simulation) string {
 	var parts []string
-	for _, p := range []outcomeCount{{s.Missing, "not placed"}, {s.Moved, "moved"}, {s.Replaced, "replaced"},
-		{s.InPlace, "updated in place"}, {s.Placed, "added"}, {s.Stopped, "stopped"}, {s.Evicted, "preempted"}} {
+	outcomes := []outcomeCount{
+		{s.Missing, "not placed"},
+		{s.Moved, "moved"},
+		{s.Replaced, "replaced"},
+		{s.InPlace, "updated in place"},
+		{s.Placed, "added"},
+		{s.Stopped, "stopped"},
+		{s.Evicted, "preempted"},
+	}
+	for _, p := range outcomes {
 		if p.n == 0 {
 			continue
 		}
@@ -97,8 +105,15 @@ func simulationSummary(s *api.Simulation) string {
 
 func taskSummary(t *api.Totals) string {
 	var parts []string
-	for _, p := range []outcomeCount{{t.Missing, "not placed"}, {t.Moved, "moved"}, {t.Replaced, "replaced"},
-		{t.InPlace, "updated in place"}, {t.Placed, "new"}, {t.Stopped, "stopped"}} {
+	outcomes := []outcomeCount{
+		{t.Missing, "not placed"},
+		{t.Moved, "moved"},
+		{t.Replaced, "replaced"},
+		{t.InPlace, "updated in place"},
+		{t.Placed, "new"},
+		{t.Stopped, "stopped"},
+	}
+	for _, p := range outcomes {
 		if p.n > 0 {
 			parts = append(parts, fmt.Sprintf("%d %s", p.n, p.what))
 		}

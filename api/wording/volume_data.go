@@ -106,10 +106,12 @@ func DataLoss(d *api.VolumeData, now time.Time) string {
 	if d.Size > 0 {
 		all, size = "all "+Size(d.Size), " ("+Size(d.Size)+")"
 	}
-	if at, current := api.RestorePoint(d.Backups); current {
+	at, current := api.RestorePoint(d.Backups)
+	if current {
 		return fmt.Sprintf("%s%s would lose at most %s of writes, plus any that it takes while cut off from the leader",
 			what, size, backupAge(api.MaxLogLag))
-	} else if !at.IsZero() {
+	}
+	if !at.IsZero() {
 		return fmt.Sprintf("%s%s would lose the writes of the last %s, since its last good backup", what, size,
 			backupAge(now.Sub(at)))
 	}
