@@ -40,7 +40,8 @@ func (b *Bridge) Gateway() netip.Addr { return b.Subnet.Addr().Next() }
 
 // Address6 returns the IPv6 address of the member with the given IPv4 address.
 func (b *Bridge) Address6(address netip.Addr) netip.Addr {
-	return netip.AddrFrom16([16]byte(append(b.Subnet6.Addr().AsSlice()[:12], address.AsSlice()...)))
+	prefix := b.Subnet6.Addr().AsSlice()[:12] // The IPv4 address becomes the last four bytes.
+	return netip.AddrFrom16([16]byte(append(prefix, address.AsSlice()...)))
 }
 
 // Attachment holds the network settings of a container or a sandbox.
@@ -144,9 +145,13 @@ func (n *Network) Member(key Key) Member {
 // happens without the tunnel. The firewall must then leave it open.
 func (n *Network) opensOwnAddress(p api.PortBinding) bool {
 	own, _ := netip.ParseAddr(n.Address)
-	return own.IsGlobalUnicast() && slices.ContainsFunc(n.Ports, func(o api.PortBinding) bool {
-		return n.Addresses[o.Label] == n.Address && o.Overlaps(api.PortBinding{Host: p.Host}) &&
-			slices.Contains(n.UDP, o.Label) == slices.Contains(n.UDP, p.Label)
+	if !own.IsGlobalUnicast() {
+		return false
+	}
+	return slices.ContainsFunc(n.Ports, func(o api.PortBinding) bool {
+		sameAddress := n.Addresses[o.Label] == n.Address
+		sameProtocol := slices.Contains(n.UDP, o.Label) == slices.Contains(n.UDP, p.Label)
+		return sameAddress && sameProtocol && o.Overlaps(api.PortBinding{Host: p.Host})
 	})
 }
 

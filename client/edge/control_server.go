@@ -1,7 +1,6 @@
 package edge
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"io"
@@ -89,7 +88,8 @@ func (p *process) streamStatus(out *json.Encoder) error {
 	defer p.watchers.Add(-1)
 	stopped := p.stopped.Done()
 	message, requested, portsChanged := p.status()
-	for reported := message; ; reported = cmp.Or(message, reported) {
+	reported := message
+	for {
 		if err := out.Encode(message); err != nil {
 			return err
 		}
@@ -97,7 +97,7 @@ func (p *process) streamStatus(out *json.Encoder) error {
 		case <-heartbeat.C:
 			p.table.Ingress() // If the table is deadlocked, this blocks and the heartbeats stop.
 			if slices.Equal(p.table.Shortages.Recent(), reported.Shortages) {
-				message = nil
+				message = nil // Nothing has changed, so send a heartbeat.
 				continue
 			}
 		case <-stopped:
@@ -106,6 +106,7 @@ func (p *process) streamStatus(out *json.Encoder) error {
 		case <-portsChanged:
 		}
 		message, requested, portsChanged = p.status()
+		reported = message
 	}
 }
 

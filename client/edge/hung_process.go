@@ -18,7 +18,7 @@ var errHung = fmt.Errorf("no heartbeat for %s", hungAfter)
 
 // next waits for the next status. It fails if the process has exited or is hung.
 func (h *handle) next() (s *status, err error) {
-	for s == nil && err == nil {
+	for s == nil && err == nil { // A heartbeat decodes as nil.
 		err = h.statuses.Decode(&s)
 	}
 	switch {

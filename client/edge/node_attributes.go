@@ -67,7 +67,7 @@ func (s *Supervisor) Fingerprint(n *api.Node) {
 	if len(problems) > 0 {
 		n.Attributes["edge.trouble"] = fmt.Sprintf("%.500s", strings.Join(problems, "; "))
 	}
-	// The process only starts with the first instance, but the scheduler must know before it places that one.
+	// The process only starts with the first instance. The scheduler must know before then if the node is unprotected.
 	lacksPrivileges := os.Geteuid() != 0 && !latest.DNS.IsValid()
 	if lacksPrivileges || unsupported(s.blockErr) || latest.NamesError != "" {
 		n.Attributes[api.AttributeUnprotected] = "true"

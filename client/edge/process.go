@@ -64,7 +64,7 @@ type process struct {
 // Supervisor passes to it. The caller must exit when it returns.
 func Serve() int {
 	var in startup
-	if unix.Fchdir(dirFD) != nil || os.Chdir(workDir) != nil || json.NewDecoder(os.Stdin).Decode(&in) != nil {
+	if err := readStartup(&in); err != nil {
 		fmt.Fprintln(os.Stderr, "Error: only the agent can start the edge process. See 'cube node edge -h'")
 		return 1
 	}
@@ -76,11 +76,17 @@ func Serve() int {
 	_ = unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0) // keep private keys out of core dumps
 	log := background.NewLog(boundedLog{os.Stderr})
 	defer log.Flush()
+	logger := hclog.New(&hclog.LoggerOptions{
+		Name:       "edge",
+		Level:      hclog.LevelFromString(in.Settings.LogLevel),
+		JSONFormat: in.Settings.LogJSON,
+		Output:     log,
+	})
 	p := &process{
-		log: hclog.New(&hclog.LoggerOptions{Name: "edge", Level: hclog.LevelFromString(in.Settings.LogLevel),
-			JSONFormat: in.Settings.LogJSON, Output: log}),
-		table: table.New(in.Settings.Ingress.Enabled), sockets: inheritSockets(in.Sockets),
-		fixed: status{Settings: in.Settings, Build: in.Build},
+		log:     logger,
+		table:   table.New(in.Settings.Ingress.Enabled),
+		sockets: inheritSockets(in.Sockets),
+		fixed:   status{Settings: in.Settings, Build: in.Build},
 	}
 	p.budget = p.newBudget(memory, guard)
 	p.table.IPOptions = vip.RecipientOption
@@ -100,6 +106,17 @@ func Serve() int {
 	os.Stdout.Close()
 	p.runUntilExit(stopped, stopAccepting)
 	return 0
+}
+
+// readStartup enters the working directory, and reads the agent's startup message.
+func readStartup(in *startup) error {
+	if err := unix.Fchdir(dirFD); err != nil {
+		return err
+	}
+	if err := os.Chdir(workDir); err != nil {
+		return err
+	}
+	return json.NewDecoder(os.Stdin).Decode(in)
 }
 
 // start begins accepting traffic. The steps that can fail come first, so that a failure doesn't affect the previous

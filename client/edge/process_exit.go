@@ -66,8 +66,13 @@ func (p *process) socketOwner() socketOwner {
 func (p *process) waitWhile(ctx context.Context, owner socketOwner) socketOwner {
 	for {
 		changed := p.socketFileChanged.Wait()
-		if now := p.socketOwner(); now != owner || !signal.Wait(ctx, changed, time.Now().Add(checkInterval)) {
-			return now
+		current := p.socketOwner()
+		if current != owner {
+			return current
+		}
+		nextCheck := time.Now().Add(checkInterval)
+		if !signal.Wait(ctx, changed, nextCheck) {
+			return current
 		}
 	}
 }
@@ -75,15 +80,20 @@ func (p *process) waitWhile(ctx context.Context, owner socketOwner) socketOwner 
 // wantsSuccessor reports whether the process was told to stop while an agent is running. The agent would restart it
 // anyway, and a handover loses no queries.
 func (p *process) wantsSuccessor() bool {
-	return p.stopped.Err() != nil && !p.fixed.Settings.Dev && p.watchers.Load() > 0
+	signaled := p.stopped.Err() != nil
+	if !signaled || p.fixed.Settings.Dev {
+		return false
+	}
+	agentRunning := p.watchers.Load() > 0
+	return agentRunning
 }
 
 // runUntilExit waits until the process is replaced or stopped, and then lets its connections finish.
-func (p *process) runUntilExit(stopped context.Context, stopAccepting func()) {
-	owner := p.waitWhile(stopped, thisProcess)
+func (p *process) runUntilExit(stopCtx context.Context, stopAccepting func()) {
+	owner := p.waitWhile(stopCtx, thisProcess)
 	if owner == thisProcess && p.wantsSuccessor() {
-		patience, cancel := context.WithTimeout(context.Background(), stopTimeout)
-		owner = p.waitWhile(patience, thisProcess)
+		handoverCtx, cancel := context.WithTimeout(context.Background(), stopTimeout)
+		owner = p.waitWhile(handoverCtx, thisProcess)
 		cancel()
 	}
 	replaced := owner == otherProcess
@@ -92,10 +102,12 @@ func (p *process) runUntilExit(stopped context.Context, stopAccepting func()) {
 	p.sockets.closeUnused()
 	ctx, cancel := context.WithTimeout(context.Background(), replacedTimeout)
 	defer cancel()
+	// A replaced process drains for as long as its successor has the socket. After a signal, or once the socket is
+	// gone, the remaining connections get only stopTimeout.
 	go func() {
 		if replaced {
 			go p.followSuccessor(ctx)
-			p.waitWhile(stopped, otherProcess)
+			p.waitWhile(stopCtx, otherProcess)
 		}
 		signal.Pause(ctx, stopTimeout)
 		cancel()
@@ -106,9 +118,10 @@ func (p *process) runUntilExit(stopped context.Context, stopAccepting func()) {
 		draining.Go(func() { webErr = p.web.Shutdown(ctx) })
 	}
 	p.serving.Wait()
-	// A signal must not open the ports of running instances.
-	guarding := stopped.Err() != nil && !p.fixed.Settings.Dev && len(p.network.Load().Members) > 0
-	keepRules := replaced || guarding
+	// After a signal, keep the nftables rules. Without them, other machines could reach the instances' ports.
+	signaled := stopCtx.Err() != nil
+	protectsInstances := !p.fixed.Settings.Dev && len(p.network.Load().Members) > 0
+	keepRules := replaced || (signaled && protectsInstances)
 	if p.names != nil && !keepRules {
 		if err := p.names.uninstall(); err != nil {
 			p.log.Error("failed to remove the nftables table", "error", err)
@@ -123,13 +136,14 @@ func (p *process) runUntilExit(stopped context.Context, stopAccepting func()) {
 // whether a process was running. If an agent is still using the directory, it will start a new process.
 func Stop(dir string) (running bool, err error) {
 	h, _, attachErr := attach(dir)
+	hung := errors.Is(attachErr, errHung) // A hung process counts as running. attach has killed it.
 	err = changeSocketFile(dir, func() error { return os.Remove(filepath.Join(dir, socketFile)) })
 	if errors.Is(err, os.ErrNotExist) {
 		err = nil
 	}
 	_ = os.Remove(filepath.Join(dir, pidFile)) // may be missing
 	if h == nil {
-		return errors.Is(attachErr, errHung), err
+		return hung, err
 	}
 	h.waitForExit(callTimeout)
 	h.kill()
@@ -137,17 +151,18 @@ func Stop(dir string) (running bool, err error) {
 }
 
 // StopGuarded is like Stop, but leaves the rules in place if they protect instances that other machines could reach.
-// It reports whether it did.
-func StopGuarded(dir string) (running, guarded bool, err error) {
+// keptRules reports whether the rules were left in place.
+func StopGuarded(dir string) (running, keptRules bool, err error) {
 	var table savedTable
-	if call(context.Background(), dir, request{Method: methodTable}, &table) == nil {
+	err = call(context.Background(), dir, request{Method: methodTable}, &table)
+	if err == nil {
 		n := table.network()
 		if len(n.Members) > 0 && n.Address.IsValid() {
-			guarded = terminate(dir)
+			keptRules = terminate(dir)
 		}
 	}
 	running, err = Stop(dir)
-	return running || guarded, guarded, err
+	return running || keptRules, keptRules, err
 }
 
 // terminate ends the process with a signal, and reports whether it could.
@@ -157,9 +172,12 @@ func terminate(dir string) bool {
 		return false
 	}
 	defer h.kill()
-	if h.process == nil || h.process.Signal(syscall.SIGTERM) != nil {
+	if h.process == nil {
 		return false
 	}
-	h.waitForExit(2 * stopTimeout) // It first waits for a successor.
+	if err := h.process.Signal(syscall.SIGTERM); err != nil {
+		return false
+	}
+	h.waitForExit(2 * stopTimeout) // The process first waits for a successor.
 	return true
 }

@@ -31,7 +31,7 @@ const (
 	// gcPercent makes the GC run less often to save CPU time. This only costs a few megabytes, since the live heap is
 	// usually tiny. In a flood, it is not.
 	gcPercent, floodGCPercent = 300, 50
-	// floodMemory is how long after shedding the process takes its size for a flood's doing.
+	// floodMemory is how long the process assumes a flood after it has shed connections.
 	floodMemory = 10 * time.Second
 	// memoryInterval is the time between measurements.
 	memoryInterval = time.Second
@@ -48,7 +48,8 @@ func (p *process) newBudget(machineMemory int64, guard *memoryGuard) *budget.Bud
 		Trusted:   p.isTrusted,
 		OnShed: func(r budget.Report) {
 			guard.noteFlood()
-			if r.Served > 0 { // Nobody misses the others, and any stranger can open them.
+			// Only connections that were served count as a shortage. Any stranger can open the other kind.
+			if r.Served > 0 {
 				p.table.Shortages.Record(shortage.Memory)
 			}
 			logging.Do(func() {
@@ -72,8 +73,9 @@ func (p *process) isTrusted(addr netip.Addr) bool {
 		func(proxies netip.Prefix) bool { return proxies.Contains(addr) })
 }
 
-// memoryGuard keeps garbage from multiplying what the budget allows. If the process grows far beyond that anyway, the
-// guard has the kernel kill it first when the machine runs out: it is back in a second, and a database isn't.
+// memoryGuard tunes the garbage collector, so that garbage doesn't multiply the memory that the budget allows. If the
+// process grows far beyond that anyway, the guard makes it the kernel's first choice for an OOM kill. The edge restarts
+// in a second, and a database doesn't.
 type memoryGuard struct {
 	allowed   int64    // bytes, including garbage
 	scoreFile *os.File // nil if it can't be written
@@ -91,8 +93,12 @@ type memoryGuard struct {
 // newMemoryGuard must be called while the process is dumpable. After that, its files in /proc belong to root.
 func newMemoryGuard(machineMemory int64) *memoryGuard {
 	file, _ := os.OpenFile("/proc/self/oom_score_adj", os.O_WRONLY, 0)
-	return &memoryGuard{allowed: max(minAllowed, machineMemory/allowedDivisor), scoreFile: file,
-		ownScore: priority.Score(os.Getpid()), tuneGC: os.Getenv("GOGC")+os.Getenv("GOMEMLIMIT") == ""}
+	return &memoryGuard{
+		allowed:   max(minAllowed, machineMemory/allowedDivisor),
+		scoreFile: file,
+		ownScore:  priority.Score(os.Getpid()),
+		tuneGC:    os.Getenv("GOGC") == "" && os.Getenv("GOMEMLIMIT") == "",
+	}
 }
 
 // run measures until ctx is done.
@@ -113,8 +119,9 @@ func (g *memoryGuard) noteFlood() {
 	g.setGC(floodGCPercent, max(g.allowed, g.gcLimit))
 }
 
-// limitGarbage leaves the collector some room, or it would never rest: connections between tasks are not in the budget.
-// During a flood, much of what seems needed is garbage that came while the collector ran, and would grow with the room.
+// limitGarbage sets the memory limit at least a quarter above what is needed. Otherwise, the collector could run
+// nonstop, because connections between tasks are not in the budget. limitGarbage does nothing during a flood. The
+// measurement then includes much new garbage, which a higher limit would only increase.
 func (g *memoryGuard) limitGarbage(needed int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -135,7 +142,7 @@ func (g *memoryGuard) setGC(percent int, limit int64) {
 	debug.SetMemoryLimit(limit)
 }
 
-// adjust takes the bytes that the process needs, without garbage.
+// adjust updates the collector's settings and the OOM score. needed is the bytes in use, without garbage.
 func (g *memoryGuard) adjust(needed int64) {
 	g.limitGarbage(needed)
 	outgrown := needed > g.allowed+g.allowed/2
@@ -143,7 +150,7 @@ func (g *memoryGuard) adjust(needed int64) {
 		return
 	}
 	g.outgrown = outgrown
-	score := g.ownScore // The kernel lets a process return to that without any privilege.
+	score := g.ownScore // A process needs no privilege to return to its inherited score.
 	if outgrown {
 		score = priority.Expendable
 	}

@@ -21,7 +21,8 @@ func (s *Supervisor) publicAddresses(n *api.Node, in IngressSettings) (found []s
 	if in.Bind == "" {
 		candidates = append([]netip.Addr{s.cfg.Address}, lastingAddresses()...)
 	}
-	candidates = slices.DeleteFunc(append(candidates, address.Of(n.ExternalAddress())), func(a netip.Addr) bool {
+	candidates = append(candidates, address.Of(n.ExternalAddress()))
+	candidates = slices.DeleteFunc(candidates, func(a netip.Addr) bool {
 		return !address.IsPublic(a) || s.table.network().Prefix().Contains(a)
 	})
 	for _, family := range []func(netip.Addr) bool{netip.Addr.Is4, netip.Addr.Is6} {

@@ -37,8 +37,9 @@ func (n *serviceNames) countKernelRefusals() {
 		} else if vip.IsMetadata(r.To.Addr()) {
 			target = model.RefusedTarget{Kind: api.RefusedMetadata, Name: target.Name}
 		}
-		// Programs that look for their peers by broadcast have no name to use instead.
-		broadcast := r.To.Addr() == api.AddressAt(n.Block.Prefix(), api.PrefixSize(n.Block.Prefix())-1)
+		// Don't report broadcasts. There is no service name that the program could use instead.
+		subnet := n.Block.Prefix()
+		broadcast := r.To.Addr() == api.AddressAt(subnet, api.PrefixSize(subnet)-1)
 		if caller, ok := n.Streams.Caller(r.From); ok && !broadcast {
 			n.Streams.Refusals().Add(caller, target, r.Count)
 		}

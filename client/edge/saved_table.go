@@ -63,7 +63,8 @@ func (t *savedTable) dropIngress() {
 
 // loadTable restores the table from disk. If a saved table exists, containers may depend on the edge process.
 //
-// Without one, the process waits for the client's list of programs. It would replace the rules that protect them.
+// Without a saved table, the process must not start until the client has listed its programs. An earlier start would
+// replace the rules that protect these programs.
 func (s *Supervisor) loadTable() {
 	defer func() { s.lacksMembers = s.table.Network == nil && !s.cfg.Dev }()
 	content, err := os.ReadFile(filepath.Join(s.cfg.Dir, tableFile))
@@ -86,8 +87,10 @@ func (s *Supervisor) loadTable() {
 // saveTable writes the table to disk whenever it changes, and one last time when ctx is done.
 func (s *Supervisor) saveTable(ctx context.Context) {
 	var saved *savedTable
-	for failing := false; ; {
-		changed, last := s.changed.Wait(), ctx.Err() != nil
+	failing := false
+	for {
+		changed := s.changed.Wait()
+		last := ctx.Err() != nil
 		s.mu.Lock()
 		table, started := s.table, s.status != nil
 		s.mu.Unlock()

@@ -105,7 +105,8 @@ func (n *serviceNames) run(ctx context.Context) {
 	serve := func(s socketPair) { wg.Go(func() { n.Streams.ServeNames(ctx, n.destinations, s.udp, s.tcp) }) }
 	serve(n.proxy)
 	serve6 := sync.OnceFunc(func() { serve(n.proxy6) })
-	for failing := false; ; {
+	failing := false
+	for {
 		if n.ipv6.Load() {
 			serve6()
 		}
@@ -147,8 +148,10 @@ func (n *serviceNames) reconcile() error {
 	want := vip.Redirect{LAN: state.LAN, NoRouter: noRouter, DNS: n.dns.ports, Proxy: n.proxy.ports,
 		NoRouter6: vip.OwnsIPv6Forwarding(slices.ContainsFunc(state.Members, driver.Member.OwnNetwork))}
 	// If IPv6 can't be set up, there are no AAAA records and containers use IPv4.
-	if n.Block.HasIPv6() && n.Block.AddIPv6Address() == nil && n.listen(&n.proxy6, "names", vip.IPv6(local)) == nil {
-		want.Proxy6 = n.proxy6.ports
+	if n.Block.HasIPv6() {
+		if err := n.listenIPv6(vip.IPv6(local)); err == nil {
+			want.Proxy6 = n.proxy6.ports
+		}
 	}
 	if err := n.install(want, state); err != nil || !want.NoRouter6 {
 		return err
@@ -157,6 +160,14 @@ func (n *serviceNames) reconcile() error {
 		n.warnOfIPv6.Do(func() { n.Logger.Warn("failed to turn on forwarding, so tasks have no IPv6", "error", err) })
 	}
 	return nil
+}
+
+// listenIPv6 adds the block's IPv6 address, and opens the proxy's sockets on it. n.mu must be held.
+func (n *serviceNames) listenIPv6(addr netip.Addr) error {
+	if err := n.Block.AddIPv6Address(); err != nil {
+		return err
+	}
+	return n.listen(&n.proxy6, "names", addr)
 }
 
 // install brings the kernel's table up to date. n.mu must be held.

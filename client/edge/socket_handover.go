@@ -35,7 +35,8 @@ func duplicate(socket syscall.Conn) (*os.File, error) {
 		return nil, err
 	}
 	var copied int
-	if raw.Control(func(fd uintptr) { copied, err = unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 0) }) != nil {
+	controlErr := raw.Control(func(fd uintptr) { copied, err = unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 0) })
+	if controlErr != nil {
 		return nil, net.ErrClosed
 	}
 	if err != nil {

@@ -118,7 +118,7 @@ func (s *Supervisor) adopt() error {
 	s.current = h
 	s.status = first
 	s.needed = true
-	if call(context.Background(), s.cfg.Dir, request{Method: methodTable}, &s.table) != nil {
+	if err := call(context.Background(), s.cfg.Dir, request{Method: methodTable}, &s.table); err != nil {
 		s.loadTable()
 	}
 	return nil
@@ -231,12 +231,13 @@ func (s *Supervisor) watch(ctx context.Context) {
 		}
 	})
 	latest, err := h.next()
-	for ; err == nil; latest, err = h.next() {
+	for err == nil {
 		s.change(func() { s.setStatus(latest) })
 		s.resubscribed.Notify()
 		if latest.Stopping {
 			return
 		}
+		latest, err = h.next()
 	}
 	s.change(func() { s.running = false })
 	if ctx.Err() == nil {

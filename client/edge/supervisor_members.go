@@ -37,7 +37,8 @@ func (s *Supervisor) Attach(ctx context.Context, m driver.Member, taken []netip.
 	}
 	settled = func() { s.change(func() { s.settled[m.Key] = time.Now() }) }
 	// A process that is restarting is no reason for an instance to fail.
-	for deadline := time.Now().Add(callTimeout); ; signal.Pause(ctx, restartInterval) {
+	deadline := time.Now().Add(callTimeout)
+	for {
 		err = s.sendNetwork(ctx)
 		if err == nil {
 			break
@@ -46,6 +47,7 @@ func (s *Supervisor) Attach(ctx context.Context, m driver.Member, taken []netip.
 			settled()
 			return a, nil, err
 		}
+		signal.Pause(ctx, restartInterval)
 	}
 	if m.Sandbox {
 		a.Link = vip.NewBlock(bridge.Subnet, api.Network{}).Link(a.Address)
@@ -151,7 +153,8 @@ func portInUse(host netip.Addr, p driver.HostPort) bool {
 
 // Sync implements driver.PrivateNetwork.
 func (s *Supervisor) Sync(ctx context.Context, containers bool, list func() ([]driver.Member, error)) error {
-	if !containers { // also after a failure, or one unreadable sandbox would keep the process from starting
+	if !containers {
+		// Do this even if list fails. Otherwise, one unreadable sandbox would keep the process from starting.
 		defer s.change(func() { s.lacksMembers = false })
 	}
 	began := time.Now()
@@ -165,7 +168,7 @@ func (s *Supervisor) Sync(ctx context.Context, containers bool, list func() ([]d
 		s.needed = s.needed || len(running) > 0
 		send = s.running
 	})
-	if send { // On failure, the next call or the next process makes up for it.
+	if send { // If this fails, the next call or the next process applies the change.
 		if err := s.sendNetwork(ctx); err != nil {
 			s.log.Debug("failed to update the members of the private network", "error", err)
 		}
@@ -173,7 +176,8 @@ func (s *Supervisor) Sync(ctx context.Context, containers bool, list func() ([]d
 	return nil
 }
 
-// merge returns the members, given those of one kind that were running at some point after began. s.mu must be held.
+// merge updates the members from a list that was requested at began. The list has only containers, or only the other
+// programs. s.mu must be held.
 func (s *Supervisor) merge(running []driver.Member, containers bool, began time.Time) (members []driver.Member) {
 	missing := map[driver.Key]driver.Member{}
 	for _, m := range running {

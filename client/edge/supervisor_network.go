@@ -103,7 +103,7 @@ func (s *Supervisor) Bridge(ctx context.Context) (bridge *driver.Bridge, err err
 		current := s.running && !s.outdated()
 		switch {
 		case current && s.status.DNS.IsValid():
-			block := vip.NewBlock(netip.PrefixFrom(s.status.DNS.Prev(), 32), s.status.Settings.Network)
+			block := s.status.block()
 			bridge = &driver.Bridge{Name: block.Bridge(), Subnet: block.Prefix(),
 				Subnet6: vip.IPv6Prefix(block.Prefix())}
 		case s.blockErr != nil:
@@ -142,7 +142,13 @@ func (s *Supervisor) Subnet() netip.Prefix {
 	if s.status == nil || !s.status.DNS.IsValid() {
 		return netip.Prefix{}
 	}
-	return vip.NewBlock(netip.PrefixFrom(s.status.DNS.Prev(), 32), s.status.Settings.Network).Prefix()
+	return s.status.block().Prefix()
+}
+
+// block returns the address block of the process. s.DNS must be valid.
+func (s *status) block() *vip.Block {
+	first := s.DNS.Prev() // The DNS server has the block's second address.
+	return vip.NewBlock(netip.PrefixFrom(first, 32), s.Settings.Network)
 }
 
 func (s *Supervisor) network() *networkState {

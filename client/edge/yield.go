@@ -23,7 +23,8 @@ import (
 const (
 	// yieldedFile lists the yielded ports, so that their tasks also get them after a reboot.
 	yieldedFile = "yielded"
-	// routesWait is for the news that the last route is gone, which can arrive after the instance that replaces it.
+	// routesWait is how long to wait for the update that removes the last route. That update can arrive after the
+	// instance that wants the port.
 	routesWait = 3 * time.Second
 	// yieldTimeout limits the wait for the old process to close its ports. A start that is too early is retried.
 	yieldTimeout = 30 * time.Second
@@ -93,8 +94,8 @@ func (s *Supervisor) awaitNoRoutes(ctx context.Context) (none bool) {
 		if u == nil || u.Ingress == nil {
 			return false
 		}
-		none = u.Ingress.UIHost == "" &&
-			!slices.ContainsFunc(u.Ingress.Routes, func(r model.IngressRoute) bool { return !r.Stopped })
+		active := func(r model.IngressRoute) bool { return !r.Stopped }
+		none = u.Ingress.UIHost == "" && !slices.ContainsFunc(u.Ingress.Routes, active)
 		return none
 	})
 	return none

@@ -23,7 +23,7 @@ func StartScore(r api.Resources) int { return priority.TaskScore(r, 0, sysmem.To
 // Score returns the out-of-memory score that the group's usage calls for. total is its parent's limit.
 func (g Group) Score(r api.Resources, total int64) int {
 	used, _ := readEither(g.Memory, "memory.current", "memory.usage_in_bytes")
-	if used > r.Memory<<20 { // Only now is it worth finding out how much of that is page cache.
+	if used > r.Memory<<20 { // Above the reservation, it is worth the extra reads to subtract the page cache.
 		u, _ := g.Usage()
 		used = u.Memory
 	}
@@ -66,8 +66,13 @@ func nodeRanOut(log iter.Seq[string], name string) (ranOut bool) {
 		if !strings.Contains(record, name) {
 			continue
 		}
-		if m := killRecord.FindStringSubmatch(record); m != nil && strings.Contains(m[2], name) {
-			ranOut = !strings.Contains(m[1], name)
+		m := killRecord.FindStringSubmatch(record)
+		if m == nil {
+			continue
+		}
+		fullGroup, victimGroup := m[1], m[2]
+		if strings.Contains(victimGroup, name) {
+			ranOut = !strings.Contains(fullGroup, name)
 		}
 	}
 	return ranOut
@@ -80,7 +85,8 @@ func kernelLog(yield func(string) bool) {
 		return
 	}
 	defer unix.Close(fd)
-	for record := make([]byte, 8192); ; {
+	record := make([]byte, 8192)
+	for {
 		n, err := unix.Read(fd, record)
 		if errors.Is(err, unix.EPIPE) || errors.Is(err, unix.EINTR) { // EPIPE: the record was overwritten
 			continue

@@ -38,8 +38,9 @@ func Of(file, root string) (g Group, ok bool) {
 	}
 	defer f.Close()
 	unified := ""
-	for s := bufio.NewScanner(f); s.Scan(); {
-		parts := strings.SplitN(s.Text(), ":", 3) // ID:controllers:path
+	lines := bufio.NewScanner(f)
+	for lines.Scan() {
+		parts := strings.SplitN(lines.Text(), ":", 3) // ID:controllers:path
 		if len(parts) != 3 {
 			continue
 		}
@@ -73,15 +74,17 @@ func (g Group) Usage() (u driver.Usage, ok bool) {
 	}
 	if memory, ok := readCounter(g.Memory, "memory.current", ""); ok {
 		files := g.pageCache("")
-		used, counted := readCounter(g.CPU, "cpu.stat", "usage_usec")
-		u.CPU, u.Memory = time.Duration(used)*time.Microsecond, max(0, memory-files)
-		return u, counted
+		used, hasCPU := readCounter(g.CPU, "cpu.stat", "usage_usec")
+		u.CPU = time.Duration(used) * time.Microsecond
+		u.Memory = max(0, memory-files)
+		return u, hasCPU
 	}
-	memory, counted := readCounter(g.Memory, "memory.usage_in_bytes", "")
+	memory, hasMemory := readCounter(g.Memory, "memory.usage_in_bytes", "")
 	files := g.pageCache("total_")
-	used, counts := readCounter(g.CPU, "cpuacct.usage", "")
-	u.CPU, u.Memory = time.Duration(used), max(0, memory-files)
-	return u, counted && counts
+	used, hasCPU := readCounter(g.CPU, "cpuacct.usage", "")
+	u.CPU = time.Duration(used)
+	u.Memory = max(0, memory-files)
+	return u, hasMemory && hasCPU
 }
 
 // pageCache returns the size of the group's page cache. In cgroup v1, the counters that cover subgroups have a prefix.

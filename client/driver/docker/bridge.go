@@ -67,7 +67,7 @@ func (d *Driver) joinBridge(ctx context.Context, c *driver.Config) (*endpoint, e
 	if _, ok := errors.AsType[*driver.StartError](err); ok || err == nil {
 		return e, d.withPortHolder(ctx, c, err)
 	}
-	// Only the beginning of a message is out of a task's reach.
+	// Match the prefix, because a task can influence the rest of the message.
 	if strings.HasPrefix(strings.ToLower(errorText(err)), "failed to setup ip tables") && lacksChain(err) {
 		return nil, d.rulesLost()
 	}
@@ -273,7 +273,8 @@ func (d *Driver) releaseNetworks() {
 	}
 }
 
-// isLocal reports whether the engine creates its bridges in the agent's network namespace. If not, the node says so.
+// isLocal reports whether the engine creates its bridges in the agent's network namespace. If not, it reports a problem
+// for the node.
 func (d *Driver) isLocal(ctx context.Context) (bool, error) {
 	if known := d.names.local.Load(); known != nil {
 		return *known, nil

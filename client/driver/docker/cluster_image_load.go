@@ -68,7 +68,9 @@ func (d *Driver) loadMissingLayers(ctx context.Context, l *imageLoad) error {
 		return err
 	}
 	skip := d.sharedLayers(ctx, l.manifest.Layers)
-	for failures, repeated := 0, false; ; {
+	failures := 0
+	repeated := false
+	for {
 		downloadErr, engineErr := d.load(ctx, l, skip)
 		if engineErr != nil {
 			d.discardImage(ctx, l.name)
@@ -175,11 +177,14 @@ func (d *Driver) importArchive(ctx context.Context, archive io.Reader,
 	}
 	defer response.Body.Close()
 	// The engine responds with 200 before it has loaded the image, so errors are reported in the response body.
-	for report := json.NewDecoder(response.Body); ; {
+	report := json.NewDecoder(response.Body)
+	for {
 		var m jsonmessage.JSONMessage
-		if err := report.Decode(&m); errors.Is(err, io.EOF) {
+		err := report.Decode(&m)
+		if errors.Is(err, io.EOF) {
 			return nil
-		} else if err != nil {
+		}
+		if err != nil {
 			return fmt.Errorf("failed to read load progress: %w", err)
 		}
 		onProgress(&m)

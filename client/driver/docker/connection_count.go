@@ -19,10 +19,8 @@ func (d *Driver) Connections(ctx context.Context, h driver.Handle, ports []api.P
 		return 0, err
 	}
 	return driver.CountConnections(ctx, proc, func(local netip.AddrPort) bool {
-		return !local.Addr().IsLoopback() &&
-			slices.ContainsFunc(ports, func(p api.PortBinding) bool {
-				return cmp.Or(p.To, p.Host) == int(local.Port())
-			})
+		samePort := func(p api.PortBinding) bool { return cmp.Or(p.To, p.Host) == int(local.Port()) }
+		return !local.Addr().IsLoopback() && slices.ContainsFunc(ports, samePort)
 	})
 }
 

@@ -66,7 +66,8 @@ func (x *execution) serveConsole(detached <-chan struct{}) {
 	}
 	output := make(chan error, 1)
 	copying.Go(func() { output <- x.copyOutput() })
-	for err := x.resizeConsole(x.r.Size); ; {
+	err := x.resizeConsole(x.r.Size)
+	for {
 		if err != nil {
 			x.d.log.Debug("failed to control console", "container", x.container, "error", err)
 		}

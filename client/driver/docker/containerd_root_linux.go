@@ -11,7 +11,8 @@ import (
 )
 
 // containerdRoot returns the directory in which the containerd at a socket keeps its images and snapshots, or "". No
-// API tells, and its configuration may be anywhere. But the process maps a database that is in that directory.
+// API returns it, and containerd's configuration may be anywhere. But containerd maps a database from that directory
+// into memory, so /proc shows the path.
 func containerdRoot(ctx context.Context, socket string) string {
 	conn, err := new(net.Dialer).DialContext(ctx, "unix", socket)
 	if err != nil {

@@ -123,7 +123,8 @@ func (c containerFiles) resolve(name string, flags uint64) (*os.File, error) {
 	how := &unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC | flags,
 		Resolve: unix.RESOLVE_IN_ROOT | unix.RESOLVE_NO_MAGICLINKS}
 	fd, err := unix.Openat2(int(c.root.Fd()), name, how)
-	for try := 0; err == unix.EAGAIN && try < 100; try++ { // after any rename on the machine, if the path has ".."
+	// If the path has "..", a concurrent rename anywhere on the machine causes EAGAIN.
+	for try := 0; err == unix.EAGAIN && try < 100; try++ {
 		fd, err = unix.Openat2(int(c.root.Fd()), name, how)
 	}
 	if err != nil {
@@ -152,7 +153,8 @@ func refuseMountPoint(dir *os.Root, name string) error {
 	}
 	defer f.Close()
 	how := &unix.OpenHow{Flags: unix.O_PATH | unix.O_NOFOLLOW | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_XDEV}
-	switch fd, err := unix.Openat2(int(f.Fd()), name, how); err {
+	fd, err := unix.Openat2(int(f.Fd()), name, how)
+	switch err {
 	case nil:
 		return unix.Close(fd)
 	case unix.ENOENT:

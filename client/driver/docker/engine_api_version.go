@@ -46,8 +46,9 @@ func (d *Driver) negotiate(ctx context.Context) error {
 // engine returns the SDK's client. Don't keep it, because followUpgrade replaces it.
 func (d *Driver) engine() engine { return *d.current.Load() }
 
-// followUpgrade pings the engine. If that has been replaced by another version, which may refuse the API version in
-// use, the driver forgets what it knew about it. It needs a new client, because the SDK never raises a version.
+// followUpgrade pings the engine. If the engine now has another version, it may refuse the API version in use. The
+// driver then forgets what it knew about the engine. It also creates a new client, because the SDK never raises a
+// client's version.
 func (d *Driver) followUpgrade(ctx context.Context) error {
 	ping, err := d.engine().Ping(ctx)
 	if err != nil {
@@ -70,5 +71,6 @@ func (d *Driver) followUpgrade(ctx context.Context) error {
 	d.log.Info("Docker has another API version now", "before", d.offered, "now", ping.APIVersion)
 	d.offered = ping.APIVersion
 	d.names.local.Store(nil)
-	return (*d.current.Swap(&next)).Close() // Requests in flight go on.
+	previous := *d.current.Swap(&next)
+	return previous.Close() // Requests in flight continue.
 }

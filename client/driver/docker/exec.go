@@ -72,7 +72,8 @@ func (d *Driver) Exec(ctx context.Context, h driver.Handle, r *driver.ExecReques
 	defer poller.Wait()
 	defer cancel()
 	poller.Go(func() {
-		if x.awaitLaunch(polling) { // Otherwise, the launch may go on until the command has ended or was killed.
+		// If awaitLaunch gives up, runc may still be launching. The launch then only ends when Exec returns.
+		if x.awaitLaunch(polling) {
 			endLaunch()
 		}
 		launched()
@@ -342,7 +343,10 @@ func (x *execution) notStarted(text string) (int, error) {
 			code = driver.ExecNotFound
 		}
 	}
-	name := strings.Join(x.r.Command[:min(1, len(x.r.Command))], "")
+	name := ""
+	if len(x.r.Command) > 0 {
+		name = x.r.Command[0]
+	}
 	return code, api.Errorf(api.CodeInvalid, "failed to run %s: %s", name, errorText(errors.New(text)))
 }
 

@@ -22,15 +22,15 @@ const (
 var errCutOff = errors.New("the output may be cut off, because it was read too slowly: write it to a file")
 
 // execOutput is the output of a command. Two seconds after a command has exited, the engine drops the output that is
-// still in its pipes, and reports success. So a slow consumer only holds up a command that is running. After that, the
-// rest goes into memory. Only one goroutine may use an execOutput and its writers.
+// still in its pipes, and reports success. So a slow consumer may only block the command while it runs. Once the
+// command has exited, execOutput reads the rest into memory. Only one goroutine may use an execOutput and its writers.
 type execOutput struct {
 	conn    net.Conn
 	from    io.Reader   // reads conn
 	running func() bool // false if in doubt
 
 	ahead    bytes.Buffer
-	err      error         // follows ahead
+	err      error         // what Read returns once ahead is empty
 	waited   time.Duration // for the consumer, since the last call to running
 	doubtful int64         // bytes that must still arrive to show that nothing was dropped while ahead was full
 }

@@ -43,13 +43,13 @@ func (d *Driver) explainExit(ctx context.Context, c container.InspectResponse) (
 	}
 	known, stopped := false, false
 	since := parseTime(s.StartedAt)
-	err := d.eventsBetween(ctx, since, time.Now(), filters.NewArgs(filters.Arg("container", c.ID)),
-		func(m events.Message) {
-			known = true
-			if m.Action == events.ActionKill && isStopSignal(m.Actor.Attributes["signal"], c.Config.StopSignal) {
-				stopped = true
-			}
-		})
+	ofContainer := filters.NewArgs(filters.Arg("container", c.ID))
+	err := d.eventsBetween(ctx, since, time.Now(), ofContainer, func(m events.Message) {
+		known = true
+		if m.Action == events.ActionKill && isStopSignal(m.Actor.Attributes["signal"], c.Config.StopSignal) {
+			stopped = true
+		}
+	})
 	if err != nil || known {
 		x.Interrupted = stopped && x.Code == 0
 		maybeStopped := stopped || err != nil

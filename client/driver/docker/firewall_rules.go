@@ -15,9 +15,9 @@ const rulesLostText = "Docker's firewall rules are gone, so containers can't rea
 
 // firewallRules notices when a firewall reload deletes Docker's rules. Only Docker can put them back.
 //
-// Engines and their settings differ too much to say which rules should exist. So rules only count as lost if the same
-// bridge network had them before, or if the engine has missed them itself. Docker creates that network anew when it
-// starts.
+// Engines and their settings differ too much to say which rules should exist. So the rules only count as lost in two
+// cases: Docker's default bridge network had them before, or a start has failed without them. Docker recreates that
+// network when it starts, so a new network ID means a restart.
 type firewallRules struct {
 	path string // a file with the ID of the network that had its rules, so that a restarted agent knows too
 
@@ -68,8 +68,8 @@ func (d *Driver) checkRules(ctx context.Context) error {
 		return err
 	}
 	name := bridge.Options[optionName]
-	if bridge.Options["com.docker.network.bridge.enable_ip_masquerade"] != "true" ||
-		!hasInterface(name, bridge.IPAM.Config) {
+	masquerades := bridge.Options["com.docker.network.bridge.enable_ip_masquerade"] == "true"
+	if !masquerades || !hasInterface(name, bridge.IPAM.Config) {
 		return d.rules.record("", true) // No rules are expected here.
 	}
 	present, err := hasRules(ctx, name)
@@ -84,9 +84,11 @@ func hasRules(ctx context.Context, bridge string) (bool, error) {
 	if usesNFTables() {
 		return true, nil
 	}
-	for _, want := range []struct{ table, chain, text string }{
-		{"nat", "POSTROUTING", "-o " + bridge}, {"filter", "FORWARD", "-j DOCKER"},
-	} {
+	expected := []struct{ table, chain, text string }{
+		{"nat", "POSTROUTING", "-o " + bridge},
+		{"filter", "FORWARD", "-j DOCKER"},
+	}
+	for _, want := range expected {
 		rules, err := listChain(ctx, want.table, want.chain)
 		if err != nil || !bytes.Contains(rules, []byte(want.text)) {
 			return false, err

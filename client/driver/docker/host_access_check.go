@@ -43,10 +43,16 @@ func checkHostConfig(h *container.HostConfig, c *driver.Config) error {
 	if h.Runtime != "" && !slices.Contains(c.Access.Runtimes, h.Runtime) {
 		return fmt.Errorf("runtime %s is not in the node's docker_runtimes", h.Runtime)
 	}
-	if granted := api.HostSettings(map[string]any{
-		"cap_add": []string(h.CapAdd), "cgroupns_mode": h.CgroupnsMode, "host_paths": h.Binds, "ipc_mode": h.IpcMode,
-		"pids_limit": *cmp.Or(h.PidsLimit, new(int64)), "security_opt": h.SecurityOpt, "sysctls": h.Sysctls,
-	}); len(granted) > 0 {
+	asOptions := map[string]any{
+		"cap_add":       []string(h.CapAdd),
+		"cgroupns_mode": h.CgroupnsMode,
+		"host_paths":    h.Binds,
+		"ipc_mode":      h.IpcMode,
+		"pids_limit":    *cmp.Or(h.PidsLimit, new(int64)),
+		"security_opt":  h.SecurityOpt,
+		"sysctls":       h.Sysctls,
+	}
+	if granted := api.HostSettings(asOptions); len(granted) > 0 {
 		return fmt.Errorf("%s is not allowed", granted[0])
 	}
 	for _, file := range h.Devices {
@@ -95,9 +101,10 @@ func withoutHostAccess(h container.HostConfig) *container.HostConfig {
 func checkMounts(h *container.HostConfig, volumes []driver.Volume) error {
 	for _, m := range h.Mounts {
 		private := m.Type == mount.TypeBind && m.BindOptions != nil && m.BindOptions.Propagation == ""
-		if !private || !slices.ContainsFunc(volumes, func(v driver.Volume) bool {
+		matches := func(v driver.Volume) bool {
 			return v.Path == m.Source && v.ReadOnly == m.ReadOnly && v.NonRecursive == m.BindOptions.NonRecursive
-		}) {
+		}
+		if !private || !slices.ContainsFunc(volumes, matches) {
 			return fmt.Errorf("mount source %s does not match any of the instance's volumes", m.Source)
 		}
 	}

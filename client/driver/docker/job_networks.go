@@ -22,7 +22,7 @@ import (
 	"cube/client/driver"
 )
 
-// jobNetworks tracks the Docker networks of the jobs that run together. The engine has all that must last.
+// jobNetworks tracks the Docker networks of the jobs that run together. All persistent state is in the engine.
 type jobNetworks struct {
 	mu       sync.Mutex // held while networks are created or removed, and while addresses are chosen
 	starting []*jobEndpoint
@@ -95,7 +95,12 @@ func jobMember(c *driver.Config, endpoints []*jobEndpoint) driver.Member {
 	m.Container = true
 	m.NamesOf = c.JobNetworks.Owner
 	m.JobNames = c.JobNetworks.Claimed.Names
-	m.Internal = !slices.ContainsFunc(c.JobNetworks.Joined, func(n api.JobNetwork) bool { return !n.Internal })
+	m.Internal = true
+	for _, n := range c.JobNetworks.Joined {
+		if !n.Internal {
+			m.Internal = false
+		}
+	}
 	for _, e := range endpoints {
 		for _, address := range e.addresses {
 			if e.bridge != "" {
@@ -160,8 +165,10 @@ func (d *Driver) newJobEndpoint(ctx context.Context, c *driver.Config, n api.Job
 	taken := d.addressesOn(found, c)
 	avoided := append(parseAddresses(c.JobNetworks.Claimed.Addresses), taken...)
 	for _, subnet := range subnetsOf(found) {
-		address := cmp.Or(api.AddressIn(subnet, n.Addresses),
-			freeAddress(subnet, fmt.Sprint(c.Job, c.Caller, c.Key.Part), append(avoided, n.GatewayIn(subnet))))
+		requested := api.AddressIn(subnet, n.Addresses)
+		key := fmt.Sprint(c.Job, c.Caller, c.Key.Part)
+		free := freeAddress(subnet, key, append(avoided, n.GatewayIn(subnet)))
+		address := cmp.Or(requested, free)
 		if !address.IsValid() {
 			return nil, fmt.Errorf("subnet %s has no free address: set larger subnets in the network block", subnet)
 		}
@@ -327,9 +334,10 @@ func (d *Driver) removeUnusedNetworks(ctx context.Context) {
 	}
 	for _, n := range own {
 		awaited := slices.ContainsFunc(d.jobs.starting, func(e *jobEndpoint) bool { return e.network == n.Name })
-		if awaited || slices.ContainsFunc(containers, func(c container.Summary) bool {
+		joined := func(c container.Summary) bool {
 			return c.NetworkSettings != nil && c.NetworkSettings.Networks[n.Name] != nil
-		}) {
+		}
+		if awaited || slices.ContainsFunc(containers, joined) {
 			continue
 		}
 		if err := d.engine().NetworkRemove(ctx, n.ID); err != nil {

@@ -19,8 +19,9 @@ import (
 // jobSubnetBits is the size of the subnets that the node chooses. With its own sizes, Docker only has 31 networks.
 const jobSubnetBits = 24
 
-// defaultPools are for an engine without default-address-pools. Programs trust such addresses as those of their
-// proxy. Docker uses the first two late, and the last is for machines that route all of 172.16.0.0/12.
+// defaultPools are for an engine without default-address-pools. They are private ranges, because programs trust a proxy
+// that has such an address. Docker only uses the first two after many others. The last is for machines that route all
+// of 172.16.0.0/12.
 func defaultPools() []netip.Prefix {
 	return parsePrefixes("172.27.0.0/16", "172.26.0.0/16", "10.227.0.0/16")
 }
@@ -105,12 +106,14 @@ func routedPrefixes() (list []netip.Prefix, err error) {
 // freeAddress returns the zero value if the subnet is full. The same key gets the same address while that is free,
 // because programs such as nginx only resolve a name once.
 func freeAddress(subnet netip.Prefix, key string, taken []netip.Addr) netip.Addr {
-	size := uint32(1)<<min(subnet.Addr().BitLen()-subnet.Bits(), 16) - 2 // without the first and the last
+	hostBits := min(subnet.Addr().BitLen()-subnet.Bits(), 16)
+	size := uint32(1)<<hostBits - 2 // without the first and the last address
 	first := crc32.ChecksumIEEE([]byte(key)) % size
 	for i := range size {
 		raw := subnet.Addr().AsSlice()
 		low := raw[len(raw)-4:]
-		binary.BigEndian.PutUint32(low, binary.BigEndian.Uint32(low)+1+(first+i)%size)
+		offset := 1 + (first+i)%size
+		binary.BigEndian.PutUint32(low, binary.BigEndian.Uint32(low)+offset)
 		if address, _ := netip.AddrFromSlice(raw); !slices.Contains(taken, address) {
 			return address
 		}

@@ -26,6 +26,7 @@ func hostConfig(c *driver.Config, o *options, init bool) *container.HostConfig {
 	if c.NetworkOf != "" {
 		network = container.NetworkMode("container:" + c.NetworkOf)
 	}
+	dropped := slices.DeleteFunc(slices.Clone(droppedCaps[:]), o.passed.adds)
 	h := &container.HostConfig{
 		NetworkMode:  network,
 		Runtime:      o.runtime,
@@ -34,7 +35,7 @@ func hostConfig(c *driver.Config, o *options, init bool) *container.HostConfig {
 		// Cube restarts instances itself, according to the task's policy.
 		RestartPolicy:  container.RestartPolicy{Name: container.RestartPolicyDisabled},
 		LogConfig:      container.LogConfig{Type: "json-file", Config: o.logConfig()},
-		CapDrop:        append(slices.DeleteFunc(slices.Clone(droppedCaps[:]), o.passed.adds), o.capDrop...),
+		CapDrop:        append(dropped, o.capDrop...),
 		ReadonlyRootfs: o.readOnly,
 		ExtraHosts:     o.extraHosts,
 		Tmpfs:          o.tmpfs,

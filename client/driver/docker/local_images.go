@@ -40,7 +40,7 @@ func (d *Driver) PinLocalImage(ctx context.Context, c *driver.Config, q model.Lo
 		switch {
 		case !isLocal:
 			return digests[0], nil
-		case doubt != nil && q.Digest != "": // A registry's bad day must not change the image of a database.
+		case doubt != nil && q.Digest != "": // A registry outage must not change the image of a database.
 			return "", doubt
 		}
 	}

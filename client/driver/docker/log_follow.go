@@ -48,7 +48,8 @@ func (d *Driver) follow(
 		}
 	}()
 	pause := minLogPoll
-	for expected := 0; ; {
+	expected := 0
+	for {
 		last := false
 		select {
 		case <-ended:
@@ -87,13 +88,15 @@ func (d *Driver) pollLog(
 	if !cursor.line.Whole() {
 		window = allRecords
 	}
-	for ; ; window *= 2 {
-		err := cursor.resume(func(each func(transcript.Record) error) error {
+	for {
+		tail := func(each func(transcript.Record) error) error {
 			return d.read(ctx, id, container.LogsOptions{Tail: lastRecords(window)}, each)
-		}, window >= allRecords, fn)
+		}
+		err := cursor.resume(tail, window >= allRecords, fn)
 		if !errors.Is(err, errPastCursor) {
 			return err
 		}
+		window *= 2
 	}
 }
 

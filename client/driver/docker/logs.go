@@ -242,7 +242,8 @@ func (d *Driver) openLog(ctx context.Context, id string, o container.LogsOptions
 	}, nil
 }
 
-// copyLog parses the engine's answer. For a container with a terminal, that has no frames, and starts with a timestamp.
+// copyLog parses the engine's response. That normally consists of frames, whose first byte is a stream number. For a
+// container with a terminal, it has no frames, and starts with a timestamp.
 func copyLog(body io.Reader, fn func(transcript.Record) error) error {
 	r, stdout := bufio.NewReader(body), frames{transcript.Stdout, fn}
 	first, err := r.Peek(1)
@@ -258,7 +259,8 @@ func copyLog(body io.Reader, fn func(transcript.Record) error) error {
 	records := bufio.NewScanner(r)
 	records.Split(splitTerminalLog)
 	for records.Scan() {
-		if _, err := stdout.Write(bytes.Replace(records.Bytes(), []byte("\r\n"), []byte("\n"), 1)); err != nil {
+		record := bytes.Replace(records.Bytes(), []byte("\r\n"), []byte("\n"), 1)
+		if _, err := stdout.Write(record); err != nil {
 			return err
 		}
 	}

@@ -57,6 +57,7 @@ func (d *Driver) nameOf(job, task string, k driver.Key) string {
 		return '-'
 	}, job)
 	room := max(2, maxName-len(api.ContainerPrefix+"--"+run))
+	// The task gets half of the room, or more if the job doesn't need the other half.
 	task = task[:min(len(task), max(room/2, room-len(job)))]
 	job = job[:min(len(job), room-len(task))]
 	return api.ContainerPrefix + job + "-" + task + "-" + run
@@ -99,13 +100,14 @@ func (d *Driver) labels(c *driver.Config, o *options) map[string]string {
 func (d *Driver) handle(id string, labels map[string]string) (driver.Handle, bool) {
 	allocation, ok := d.text.Parse(labels[labelAlloc])
 	restarts, err := strconv.ParseUint(labels[labelRestarts], 10, 32)
-	_, bad := strconv.ParseUint(labels[labelVersion], 10, 64)
+	_, versionErr := strconv.ParseUint(labels[labelVersion], 10, 64)
 	k := driver.Key{Allocation: allocation, Restarts: uint32(restarts), Part: labels[labelPart]}
 	if k.Part != "" {
 		of, err := strconv.ParseUint(labels[labelRun], 10, 32)
-		k.Of, ok = uint32(of), ok && err == nil
+		k.Of = uint32(of)
+		ok = ok && err == nil
 	}
-	return driver.Handle{Key: k, Data: id}, ok && err == nil && bad == nil
+	return driver.Handle{Key: k, Data: id}, ok && err == nil && versionErr == nil
 }
 
 // ownFilters returns filters that select the owner's containers.

@@ -114,7 +114,8 @@ func (d *Driver) outlived(ctx context.Context, h driver.Handle, at time.Time) bo
 // during startup, the engine reports only that it was killed.
 func exitOf(s *container.State) driver.Exit {
 	x := driver.Exit{Code: s.ExitCode, OOM: s.OOMKilled, Message: s.Error, FinishedAt: parseTime(s.FinishedAt)}
-	if n := s.ExitCode - 128; n > 0 && n < 65 {
+	const maxSignal = 64 // SIGRTMAX
+	if n := s.ExitCode - 128; n > 0 && n <= maxSignal {
 		x.Signal = n
 	}
 	looksClean := x.Signal == 0 && x.Code == 0

@@ -56,7 +56,8 @@ func (p passedOptions) apply(h *container.HostConfig) {
 	p.applySecurity(h)
 }
 
-// isMissingTimeZone reports whether Docker would create a directory in the node's /etc, which any task could cause.
+// isMissingTimeZone reports whether an entry mounts a time zone file that the node lacks. Docker would create a
+// directory in its place in /etc, and any task may ask for this mount.
 func isMissingTimeZone(entry string) bool {
 	if !api.IsTimeZoneMount(entry) {
 		return false

@@ -29,11 +29,9 @@ func (d *Driver) startError(c *driver.Config, err error) error {
 		return startFailed(true, errors.New(problem)).err // retrying won't help until the machine is fixed
 	}
 	// These errors indicate an invalid command, user or address, so they are permanent.
-	permanent := false
-	for _, s := range []string{"executable file not found", "no such file or directory", "permission denied",
-		"unable to find user", "cannot assign requested address"} {
-		permanent = permanent || strings.Contains(text, s)
-	}
+	phrases := []string{"executable file not found", "no such file or directory", "permission denied",
+		"unable to find user", "cannot assign requested address"}
+	permanent := slices.ContainsFunc(phrases, func(phrase string) bool { return strings.Contains(text, phrase) })
 	return startFailed(permanent, errors.New(text)).err
 }
 
@@ -47,13 +45,13 @@ func (d *Driver) rulesLost() error {
 	return &driver.StartError{Failure: model.FailureEngine, Err: api.Errorf(api.CodeUnavailable, rulesLostText)}
 }
 
-// isNetworkError reports whether the engine failed to connect a container. Other errors quote the task's user, command
-// or paths, so a task could use them to blame the machine. Only the beginning of a message is out of its reach.
+// isNetworkError reports whether the engine failed to connect a container. It only matches the beginning of the
+// message. Other errors quote the task's user, command or paths, so a task could use them to blame the machine.
 func isNetworkError(err error) bool {
 	text := strings.ToLower(strings.TrimPrefix(err.Error(), "Error response from daemon: "))
-	return slices.ContainsFunc([]string{"driver failed programming", "failed to set up container networking",
-		"failed to create endpoint", "failed to bind", "ports are not available", "rootlessport", "cannot listen"},
-		func(prefix string) bool { return strings.HasPrefix(text, prefix) })
+	prefixes := []string{"driver failed programming", "failed to set up container networking",
+		"failed to create endpoint", "failed to bind", "ports are not available", "rootlessport", "cannot listen"}
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(text, prefix) })
 }
 
 func startFailed(permanent bool, err error) startResult {

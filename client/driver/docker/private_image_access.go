@@ -91,8 +91,9 @@ func (d *Driver) checkCachedImage(ctx context.Context, c *driver.Config, name st
 	}
 	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()
-	// The servers have checked a tenant's pin, or pinByRegistry has. But only the node decides who profits from its
-	// login, and the pin may come from a version that an operator has written.
+	// The servers or pinByRegistry have already checked a tenant's pin. That isn't enough if the node has a login for
+	// the registry. Only the node decides who may use its login, and the pin may come from a version that an operator
+	// has written.
 	if c.NoHost && !hasLogin(ctx, name) {
 		return nil
 	}

@@ -58,7 +58,7 @@ func (d *Driver) ownImage(ctx context.Context, c *driver.Config, p driver.Progre
 		i, err = d.inspectImage(ctx, c.Image)
 	}
 	if err != nil {
-		why := strings.TrimPrefix(d.errorText(err), "no such image: "+c.Image+": ") // said of an invalid name
+		why := strings.TrimPrefix(d.errorText(err), "no such image: "+c.Image+": ") // the prefix for an invalid name
 		return i, startFailed(errdefs.IsInvalidArgument(err) || isNotFound(err),
 			fmt.Errorf("failed to create container from %s: %s", api.ShortImage(c.Image), why)).err
 	}
@@ -134,11 +134,14 @@ func (d *Driver) receive(ctx context.Context, name, auth string,
 	defer body.Close()
 	layers := layers{}
 	previous := ""
-	for report := json.NewDecoder(body); ; {
+	report := json.NewDecoder(body)
+	for {
 		var m jsonmessage.JSONMessage
-		if err := report.Decode(&m); errors.Is(err, io.EOF) {
+		err := report.Decode(&m)
+		if errors.Is(err, io.EOF) {
 			return nil
-		} else if err != nil {
+		}
+		if err != nil {
 			return fmt.Errorf("failed to read pull progress: %w", err)
 		}
 		if m.Error != nil {
@@ -209,8 +212,8 @@ func (l layers) record(m *jsonmessage.JSONMessage) {
 	l[m.ID] = one
 }
 
-// needRegistry reports whether silence would be the registry's. The engine is also silent while it writes a layer to
-// a slow disk, or while the layers wait for those of other pulls.
+// needRegistry reports whether the pull is waiting for the registry. Only then does silence mean a stalled download.
+// The engine is also silent while it writes a layer to a slow disk, or while the layers wait for those of other pulls.
 func (l layers) needRegistry() bool {
 	for _, one := range l {
 		if one.downloading {

@@ -186,7 +186,7 @@ func (d *Driver) startWithLess(ctx context.Context, c *driver.Config, o *options
 	if c.Alias != "" && hasText(err, c.Alias+":") {
 		return d.start(ctx, d.withoutAlias(c, err), o, progress)
 	}
-	// A task can provoke this error, so it says nothing about other containers.
+	// Only this container loses its init process, because a task can provoke this error.
 	if o.init == nil && hasText(err, "docker-init") {
 		d.log.Warn("docker-init is not available; the container will run without an init process",
 			"container", d.name(c), "error", err)
@@ -215,7 +215,7 @@ func (d *Driver) run(ctx context.Context, c *driver.Config, r *startResult) erro
 	if err != nil {
 		return d.withPortHolder(ctx, c, d.startError(c, err))
 	}
-	r.at = time.Now().Round(0) // The program runs, so it must not be removed for lack of the exact time.
+	r.at = time.Now().Round(0) // If the inspection fails, this estimate is good enough.
 	if i, err := d.engine().ContainerInspect(ctx, r.id); err == nil {
 		r.at = parseTime(i.State.StartedAt)
 		d.noteProcess(i)

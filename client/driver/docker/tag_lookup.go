@@ -36,7 +36,7 @@ func (d *Driver) ResolveTag(ctx context.Context, q model.TagQuery, logIn bool) (
 			return "", nil
 		}
 	}
-	if onNode && q.Local { // Data that is moved into Cube must not meet a newer program on the way.
+	if onNode && q.Local { // Data that is moved into Cube must not be opened by a newer image.
 		return digestsOf(local, q.Image)[0], nil
 	}
 	return d.registryDigest(ctx, q.Image, logIn)

@@ -63,7 +63,8 @@ func (d *Driver) confineLabels(ctx context.Context, c *driver.Config, o *options
 
 // proxyVariables returns the names of a container's variables that a proxy would obey.
 func proxyVariables(own map[string]string, ofImage []string) (names []string) {
-	for _, entry := range slices.AppendSeq(slices.Clone(ofImage), maps.Keys(own)) {
+	entries := slices.AppendSeq(slices.Clone(ofImage), maps.Keys(own))
+	for _, entry := range entries {
 		if name, _, _ := strings.Cut(entry, "="); api.IsProxyVariable(name) {
 			names = append(names, name)
 		}
@@ -83,8 +84,8 @@ func steersProxy(name string) bool {
 	return api.IsProxyLabel(name) || strings.HasPrefix(name, "com.docker.compose.")
 }
 
-// sharesSocket reports whether a container has Docker's socket, or whether a job could ask for it. A container's labels
-// can't be changed when that happens.
+// sharesSocket reports whether any container has Docker's socket, or whether a job could ask for it later. The second
+// case counts because the labels of a running container can't be changed.
 func (d *Driver) sharesSocket(ctx context.Context, access api.NodeAccess) (bool, error) {
 	if len(access.Host) > 0 {
 		return true, nil

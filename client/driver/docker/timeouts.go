@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// callTimeout is the timeout for API calls whose failure costs nothing but an answer. It is generous because any
-	// call can take seconds while the engine is starting dozens of containers.
+	// callTimeout is the timeout for API calls on which no instance depends. It is generous because any call can take
+	// seconds while the engine is starting dozens of containers.
 	callTimeout = 30 * time.Second
 	// patience multiplies callTimeout for calls on which an instance depends. The engine reports no progress for them,
 	// but it breaks the connection if it dies, and the client's pings notice if it hangs.

@@ -62,8 +62,9 @@ func (d *Driver) RemoveFootprint(ctx context.Context, volumes []string) error {
 	each := func(names []string, remove func(context.Context, string) error) {
 		for _, name := range names {
 			ctx, cancel := d.withTimeout(ctx)
-			if e := remove(ctx, name); e != nil && !isNotFound(e) && !hasText(e, "active endpoints") {
-				err = errors.Join(err, e)
+			removeErr := remove(ctx, name)
+			if removeErr != nil && !isNotFound(removeErr) && !hasText(removeErr, "active endpoints") {
+				err = errors.Join(err, removeErr)
 			}
 			cancel()
 		}

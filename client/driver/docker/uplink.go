@@ -23,8 +23,8 @@ import (
 )
 
 // uplinks tracks the containers' MTU and IPv6. The driver sets both itself, because Docker can't change a network that
-// is in use. With IPv6, Docker would also turn on forwarding at every boot, which costs the machine its router
-// advertisements, and lead public ports to an address on which many programs don't listen.
+// is in use. Docker's IPv6 has two more drawbacks. It turns on forwarding at every boot, so the machine ignores router
+// advertisements. And it sends public ports to an IPv6 address, on which many programs don't listen.
 type uplinks struct {
 	engineMTU atomic.Int64 // from the engine's settings; 0 until it is known
 	applied   sync.Map     // the netns.Uplink that each container is known to have, by ID
@@ -108,8 +108,9 @@ func refusesIPv6(sysctls map[string]string) bool {
 
 // followFromStart applies the uplink to a container that is about to start. The caller must call done after the start.
 //
-// Docker has no hook between connecting a container and running its program, and doesn't say which process it has
-// until then. But it has much left to do when the interface comes up, so acting on that event is nearly always in time.
+// Docker has no hook between connecting a container and running its program. It doesn't report the container's process
+// before that either. But Docker still has much to do when the interface comes up, so acting on that event is nearly
+// always in time.
 func (d *Driver) followFromStart(ctx context.Context, e *endpoint, id string) (done func()) {
 	if e == nil || e.ownStack || len(e.jobs) > 0 {
 		return func() {}

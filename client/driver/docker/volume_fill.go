@@ -121,10 +121,12 @@ func (f *fillProgress) Write(p []byte) (int, error) {
 // isMounted reports whether a container that is running, or is about to, uses the directory.
 func (d *Driver) isMounted(ctx context.Context, dir string) (bool, error) {
 	all, err := d.list(ctx)
-	return slices.ContainsFunc(all, func(c container.Summary) bool {
-		return c.State != "exited" && c.State != "dead" &&
-			slices.ContainsFunc(c.Mounts, func(m container.MountPoint) bool { return m.Source == dir })
-	}), err
+	mountsDir := func(m container.MountPoint) bool { return m.Source == dir }
+	usesDir := func(c container.Summary) bool {
+		ended := c.State == "exited" || c.State == "dead"
+		return !ended && slices.ContainsFunc(c.Mounts, mountsDir)
+	}
+	return slices.ContainsFunc(all, usesDir), err
 }
 
 // extract makes dir a copy of the archive's directory with the given name, including its owner and mode.

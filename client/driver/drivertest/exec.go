@@ -43,8 +43,8 @@ func execTellsCodeAndOutput(b *bench) {
 				errs, p.ExitCode, want)
 		}
 	}
-	if code, err := d.Exec(b.ctx, h, &driver.ExecRequest{
-		Command: b.h.Command(Program{Lines: 2, Ends: true, ExitCode: 4})}); code != 4 || err != nil {
+	noStreams := &driver.ExecRequest{Command: b.h.Command(Program{Lines: 2, Ends: true, ExitCode: 4})}
+	if code, err := d.Exec(b.ctx, h, noStreams); code != 4 || err != nil {
 		b.Errorf("Exec without streams = %d, %v", code, err)
 	}
 	if i := b.onlyInstance(d); !i.Running || i.Handle != h {
@@ -65,8 +65,8 @@ func execReadsStdin(b *bench) {
 			b.Errorf("read back %[2]d of %[1]d bytes, exit code %[3]d", len(in), len(out), code)
 		}
 	}
-	if code, out, _ := b.exec(d, h, driver.ExecRequest{Command: b.h.Command(Program{Echo: true})}); code != 0 ||
-		out != "" {
+	code, out, _ := b.exec(d, h, driver.ExecRequest{Command: b.h.Command(Program{Echo: true})})
+	if code != 0 || out != "" {
 		b.Errorf("without stdin: got exit code %d and output %q", code, out)
 	}
 }
@@ -77,8 +77,8 @@ func execIgnoresStdin(b *bench) {
 	h, _ := b.start(d, b.config(Program{}))
 	read, write := io.Pipe()
 	defer write.Close()
-	if code, _, _ := b.exec(d, h, driver.ExecRequest{Command: b.h.Command(Program{Ends: true, ExitCode: 6}),
-		Stdin: read}); code != 6 {
+	r := driver.ExecRequest{Command: b.h.Command(Program{Ends: true, ExitCode: 6}), Stdin: read}
+	if code, _, _ := b.exec(d, h, r); code != 6 {
 		b.Errorf("exit code = %d, want 6", code)
 	}
 	if _, err := write.Write([]byte("late")); !errors.Is(err, io.ErrClosedPipe) {
@@ -125,8 +125,8 @@ func execOfNothing(b *bench) {
 	for _, command := range [][]string{{"no-such-command"}, {"/no/such/command", "x"}} {
 		var out bytes.Buffer
 		code, err := d.Exec(b.ctx, h, &driver.ExecRequest{Command: command, Stdout: &out, Stderr: &out})
-		if code != driver.ExecNotFound || api.CodeOf(err) != api.CodeInvalid ||
-			!strings.Contains(err.Error(), command[0]) {
+		notFound := code == driver.ExecNotFound && api.CodeOf(err) == api.CodeInvalid
+		if !notFound || !strings.Contains(err.Error(), command[0]) {
 			b.Errorf("Exec(%q) = %d, %v (%s), want 127 and an error naming the command", command, code, err,
 				api.CodeOf(err))
 		}
@@ -301,9 +301,8 @@ func execsAtTheSameTime(b *bench) {
 	var all sync.WaitGroup
 	for n := range 6 {
 		all.Go(func() {
-			if code, out, _ := b.exec(d, h, driver.ExecRequest{
-				Command: b.h.Command(Program{Lines: n, Ends: true, ExitCode: n})}); code != n ||
-				out != lines("out", 1, n) {
+			r := driver.ExecRequest{Command: b.h.Command(Program{Lines: n, Ends: true, ExitCode: n})}
+			if code, out, _ := b.exec(d, h, r); code != n || out != lines("out", 1, n) {
 				b.Errorf("command %d: got exit code %d and output %q", n, code, out)
 			}
 		})

@@ -44,7 +44,8 @@ func (b *bench) awaitOutput(d driver.Driver, id api.ID, text string) {
 func (b *bench) await(l io.Reader, text string) {
 	b.Helper()
 	var seen bytes.Buffer
-	for p := make([]byte, 512); !strings.Contains(seen.String(), text); {
+	p := make([]byte, 512)
+	for !strings.Contains(seen.String(), text) {
 		n, err := l.Read(p)
 		seen.Write(p[:n])
 		if err != nil && !strings.Contains(seen.String(), text) {
@@ -132,12 +133,12 @@ func logsOfFormerRuns(b *bench) {
 	}
 	second, _ := b.start(d, b.next(first, Program{Lines: 2, Ends: true}))
 	e.awaitExit(second)
-	if got, want := b.output(d, id, api.LogRequest{Stream: "stdout", Tail: -1}),
-		lines("out", 1, 3)+lines("out", 1, 2); got != want {
+	got := b.output(d, id, api.LogRequest{Stream: "stdout", Tail: -1})
+	if want := lines("out", 1, 3) + lines("out", 1, 2); got != want {
 		b.Errorf("the output of both runs is %q, want %q", got, want)
 	}
-	if got, want := b.output(d, id, api.LogRequest{Stream: "stderr", Tail: 3}),
-		lines("err", 3, 3)+lines("err", 1, 2); got != want {
+	got = b.output(d, id, api.LogRequest{Stream: "stderr", Tail: 3})
+	if want := lines("err", 3, 3) + lines("err", 1, 2); got != want {
 		b.Errorf("the last three lines of both runs are %q, want %q", got, want)
 	}
 }

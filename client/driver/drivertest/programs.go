@@ -129,7 +129,8 @@ func (s *Programs) FirstLine(h driver.Handle) string {
 	}
 	defer l.Close()
 	var got []byte
-	for p := make([]byte, 1); !strings.HasSuffix(string(got), "\n"); {
+	p := make([]byte, 1)
+	for !strings.HasSuffix(string(got), "\n") {
 		if _, err := io.ReadFull(l, p); err != nil {
 			s.Fatalf("the output is only %q: %v", got, err)
 		}

@@ -54,8 +54,8 @@ func sidecarsAreInstances(b *bench) {
 	if i := b.onlyInstance(d); i.Handle != main || !i.Running {
 		b.Errorf("List after the sidecar exited = %+v, want %+v running", i, main)
 	}
-	if out := b.output(d, c.Key.Allocation, api.LogRequest{Stream: "stdout", Tail: -1,
-		Part: "proxy"}); !strings.HasPrefix(out, lines("out", 1, 2)) {
+	out := b.output(d, c.Key.Allocation, api.LogRequest{Stream: "stdout", Tail: -1, Part: "proxy"})
+	if !strings.HasPrefix(out, lines("out", 1, 2)) {
 		b.Errorf("unexpected saved sidecar output: %q", out)
 	}
 }

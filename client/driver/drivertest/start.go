@@ -43,8 +43,9 @@ func startRuns(b *bench) {
 		b.Errorf("start time = %v, want between %v and now", at, before)
 	}
 	i := b.onlyInstance(d)
+	sameInstance := i.Handle == h && hasLabelsOf(i, c)
 	running := i.Running && i.Exit == nil
-	if i.Handle != h || !hasLabelsOf(i, c) || !running {
+	if !sameInstance || !running {
 		b.Errorf("List = %+v; want %+v of %s/%s version %d, running", i, h, c.Job, c.Task, c.Version)
 	}
 	if !i.StartedAt.Equal(at) {

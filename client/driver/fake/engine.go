@@ -320,7 +320,8 @@ func (e *Engine) arm() {
 func (e *Engine) fire() {
 	e.mu.Lock()
 	var ended []func()
-	for now := time.Now(); len(e.due) > 0 && !e.due[0].at.After(now); {
+	now := time.Now()
+	for len(e.due) > 0 && !e.due[0].at.After(now) {
 		d := e.due[0]
 		x := d.exit
 		x.FinishedAt = d.at

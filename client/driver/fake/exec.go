@@ -178,7 +178,8 @@ func (p *program) size() error {
 		defer func() { p.r.Stdin.Close(); <-input }()
 	}
 	size := p.r.Size
-	for changes := p.r.Resize; ; {
+	changes := p.r.Resize
+	for {
 		if err := p.write(p.r.Stdout, fmt.Sprintf("%dx%d", size.Rows, size.Columns)); err != nil {
 			return err
 		}

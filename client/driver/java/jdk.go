@@ -47,7 +47,8 @@ func findJDKs(homes []string) (found []jdk) {
 func majorVersion(release string) int {
 	_, text, _ := strings.Cut("\n"+release, "\nJAVA_VERSION=\"")
 	text = strings.TrimPrefix(text, "1.")
-	version, _ := strconv.Atoi(strings.TrimSuffix(text, strings.TrimLeft(text, "0123456789")))
+	afterDigits := strings.TrimLeft(text, "0123456789")
+	version, _ := strconv.Atoi(strings.TrimSuffix(text, afterDigits))
 	return version
 }
 

@@ -31,8 +31,9 @@ func Do(namespace *os.File, f func() error) (err error) {
 		return err
 	}
 	onDisposableThread(func() {
-		if closed := raw.Control(func(fd uintptr) { err = unix.Setns(int(fd), unix.CLONE_NEWNET) }); closed != nil {
-			err = closed
+		controlErr := raw.Control(func(fd uintptr) { err = unix.Setns(int(fd), unix.CLONE_NEWNET) })
+		if controlErr != nil {
+			err = controlErr
 		}
 		if err == nil {
 			err = f()
@@ -51,6 +52,7 @@ func onDisposableThread(f func()) {
 			f()
 			return
 		}
+		// This is the main thread. Keep it locked, so that the next attempt gets another one.
 		defer runtime.UnlockOSThread()
 		onDisposableThread(f)
 	}()

@@ -31,19 +31,19 @@ type disk struct {
 
 func findDisk(mounts []driver.Volume, options api.QEMUOptions) (*disk, error) {
 	d := &disk{image: path.Join(api.ArtifactsDirectory, options.Disk), path: sandbox.HomeDir + "/disk.qcow2"}
-	i := slices.IndexFunc(mounts,
-		func(v driver.Volume) bool { return strings.HasPrefix(d.image+"/", v.Destination+"/") })
+	containsImage := func(v driver.Volume) bool { return strings.HasPrefix(d.image+"/", v.Destination+"/") }
+	i := slices.IndexFunc(mounts, containsImage)
 	if i < 0 {
 		return nil, fmt.Errorf("disk %q is not one of the task's artifacts", options.Disk)
 	}
 	artifact := mounts[i]
 	inner := strings.TrimPrefix(d.image, artifact.Destination)
-	dir, name := filepath.Split(artifact.Path)
+	dir, imageName := filepath.Split(artifact.Path)
 	if inner != "" {
-		dir, name = artifact.Path, inner[1:]
+		dir, imageName = artifact.Path, inner[1:]
 	}
 	var err error
-	d.format, err = readFormat(dir, name)
+	d.format, err = readFormat(dir, imageName)
 	if err != nil {
 		return nil, fmt.Errorf("cannot use disk %q: %w", options.Disk, err)
 	}
@@ -54,19 +54,24 @@ func findDisk(mounts []driver.Volume, options api.QEMUOptions) (*disk, error) {
 	if i < 0 {
 		return nil, fmt.Errorf("the task has no writable volume %q for its disk", options.Volume)
 	}
-	// Every node names a cached artifact after its content.
-	name = fmt.Sprintf("disk-%.8x.qcow2", sha256.Sum256([]byte(filepath.Base(artifact.Path)+inner)))
-	d.volume = mounts[i].Destination
-	d.path = path.Join(d.volume, name)
-	return d, checkVolume(mounts[i], name)
+	volume := mounts[i]
+	// A cached artifact is named after its content, so the disk has the same name on every node.
+	imageID := filepath.Base(artifact.Path) + inner
+	sum := sha256.Sum256([]byte(imageID))
+	diskName := fmt.Sprintf("disk-%.8x.qcow2", sum)
+	d.volume = volume.Destination
+	d.path = path.Join(d.volume, diskName)
+	return d, checkVolume(volume, diskName)
 }
 
 // checkVolume refuses a volume whose disk came from another image. Booting that disk would ignore the update, and
 // replacing it would lose the guest's data.
 func checkVolume(v driver.Volume, name string) error {
-	if _, err := readFormat(v.Path, name); err == nil {
+	_, err := readFormat(v.Path, name)
+	if err == nil {
 		return nil
-	} else if !errors.Is(err, fs.ErrNotExist) {
+	}
+	if !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("cannot use %s in volume %q: %w", name, v.Name, err)
 	}
 	others, err := fs.Glob(os.DirFS(v.Path), "disk-*.qcow2")
@@ -101,20 +106,25 @@ func readFormat(dir, name string) (string, error) {
 // formatOf refuses images that refer to other files. See docs/interop/qcow2 in QEMU's source for the header.
 func formatOf(sector [512]byte) (string, error) {
 	const (
-		versionAt, backingFileAt, featuresAt = 4, 8, 72
-		externalData                         = 1 << 2
-		fix                                  = "convert it with 'qemu-img convert -O qcow2'"
+		versionAt     = 4
+		backingFileAt = 8
+		featuresAt    = 72
+		externalData  = 1 << 2
+		fix           = "convert it with 'qemu-img convert -O qcow2'"
 	)
 	qcow := bytes.HasPrefix(sector[:], []byte("QFI\xfb"))
 	order := binary.BigEndian
+	bootable := bytes.HasSuffix(sector[:], []byte{0x55, 0xaa})
+	hasFeatureBits := order.Uint32(sector[versionAt:]) > 2
+	hasExternalData := hasFeatureBits && order.Uint64(sector[featuresAt:])&externalData != 0
 	switch {
-	case !qcow && bytes.HasSuffix(sector[:], []byte{0x55, 0xaa}):
+	case !qcow && bootable:
 		return "raw", nil
 	case !qcow:
 		return "", errors.New("it is neither a qcow2 image nor a bootable raw image: " + fix)
 	case order.Uint64(sector[backingFileAt:]) != 0:
 		return "", errors.New("it has a backing file: if you trust it, " + fix)
-	case order.Uint32(sector[versionAt:]) > 2 && order.Uint64(sector[featuresAt:])&externalData != 0:
+	case hasExternalData:
 		return "", errors.New("it has an external data file: if you trust it, " + fix)
 	}
 	return "qcow2", nil

@@ -23,11 +23,15 @@ func (Program) Fingerprint(context.Context) api.DriverInfo {
 	for _, name := range []string{emulator, "qemu-img"} {
 		if !installed(name) {
 			return api.DriverInfo{
-				Reason: name + " is not installed: install the qemu-system-x86 and qemu-utils packages"}
+				Reason: name + " is not installed: install the qemu-system-x86 and qemu-utils packages",
+			}
 		}
 	}
-	return api.DriverInfo{Detected: true, Healthy: true,
-		Attributes: map[string]string{api.AttributeKVM: strconv.FormatBool(hasKVM())}}
+	return api.DriverInfo{
+		Detected:   true,
+		Healthy:    true,
+		Attributes: map[string]string{api.AttributeKVM: strconv.FormatBool(hasKVM())},
+	}
 }
 
 // installed ignores the agent's PATH, because a sandbox only has the node's /usr.
@@ -38,8 +42,9 @@ func installed(name string) bool {
 	})
 }
 
-// hasKVM reports whether KVM can run ordinary guests. The device isn't enough: PVM provides it without the processor's
-// help, but only boots kernels that were built for it. A tiny test guest would also mislead, since PVM runs firmware.
+// hasKVM reports whether KVM can run ordinary guests. /dev/kvm is not enough. PVM, a software hypervisor, also provides
+// it, but only boots kernels that were built for PVM. Test firmware would boot there too, so hasKVM checks the CPU
+// flags.
 func hasKVM() bool {
 	device, err := os.OpenFile(kvmDevice, os.O_RDWR, 0)
 	if err != nil {
@@ -56,7 +61,8 @@ func hasKVM() bool {
 
 // canVirtualize reports whether the first processor has Intel's VT-x or AMD-V.
 func canVirtualize(cpuinfo io.Reader) bool {
-	for lines := bufio.NewScanner(cpuinfo); lines.Scan(); {
+	lines := bufio.NewScanner(cpuinfo)
+	for lines.Scan() {
 		if rest, ok := strings.CutPrefix(lines.Text(), "flags"); ok {
 			flags := strings.Fields(rest)
 			return slices.Contains(flags, "vmx") || slices.Contains(flags, "svm")

@@ -45,7 +45,8 @@ func (Program) Command(_ context.Context, c *driver.Config, _ string) (*sandbox.
 		accelerator = "kvm"
 		command.Devices = []string{kvmDevice}
 	}
-	cores := min(max(1, (c.Resources.CPU+999)/1000), int64(runtime.NumCPU()))
+	wholeCores := (c.Resources.CPU + 999) / 1000 // rounded up
+	cores := min(max(1, wholeCores), int64(runtime.NumCPU()))
 	command.Args = []string{"/bin/sh", "-c", launchScript, "launch", emulator,
 		"-nodefaults", "-no-user-config", "-machine", "q35", "-accel", accelerator, "-cpu", "max",
 		"-smp", fmt.Sprint(cores), "-m", fmt.Sprint(api.GuestMemory(c.Resources)),

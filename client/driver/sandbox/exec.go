@@ -99,7 +99,9 @@ func (i *isolation) Enter(ctx context.Context, run *supervised.Run, e *supervise
 type firstBytes []byte
 
 func (b *firstBytes) Write(p []byte) (int, error) {
-	*b = append(*b, p[:min(len(p), 4096-len(*b))]...)
+	const limit = 4096
+	n := min(len(p), limit-len(*b))
+	*b = append(*b, p[:n]...)
 	return len(p), nil
 }
 
@@ -135,10 +137,12 @@ func joinSandbox() int {
 		failed = &supervised.ExecError{Code: -1, Text: fmt.Sprint("failed to set up the command: ", err)}
 	}
 	reports := json.NewEncoder(os.NewFile(reportFD, "report"))
-	if reports.Encode(cmp.Or(failed, &supervised.ExecError{})) != nil || failed != nil {
+	err = reports.Encode(cmp.Or(failed, &supervised.ExecError{}))
+	if err != nil || failed != nil {
 		return 1
 	}
-	failed = supervised.NotRunnable(e.Command[0], syscall.Exec(path, e.Command, supervised.Environ(e.Env)))
+	err = syscall.Exec(path, e.Command, supervised.Environ(e.Env)) // only returns on failure
+	failed = supervised.NotRunnable(e.Command[0], err)
 	fmt.Fprintln(os.Stderr, failed)
 	return failed.Code
 }

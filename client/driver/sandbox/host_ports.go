@@ -47,7 +47,8 @@ func (h hostPorts) close() {
 }
 
 func serve(l *net.TCPListener, to netip.AddrPort) {
-	for relays := make(chan struct{}, maxRelays); ; {
+	relays := make(chan struct{}, maxRelays)
+	for {
 		caller, err := l.AcceptTCP()
 		if errors.Is(err, net.ErrClosed) {
 			return
@@ -72,7 +73,11 @@ func relay(caller *net.TCPConn, to netip.AddrPort) {
 	}
 	defer program.Close()
 	pass := func(to, from *net.TCPConn) {
-		if _, err := io.Copy(to, from); err != nil || to.CloseWrite() != nil {
+		_, err := io.Copy(to, from)
+		if err == nil {
+			err = to.CloseWrite()
+		}
+		if err != nil {
 			_ = to.Close() // This ends the other direction too.
 		}
 	}

@@ -2,7 +2,6 @@ package sandbox
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -37,8 +36,10 @@ func runInit() int {
 	for fd := socketFD; fd <= stderrFD; fd++ {
 		unix.CloseOnExec(fd)
 	}
-	// The program has the same user, but must not get at our files.
-	if errors.Join(unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0), unix.SetNonblock(socketFD, true)) != nil {
+	// The program runs as the same user. It can't open this process's files in /proc unless this process is dumpable.
+	dumpableErr := unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0)
+	nonblockErr := unix.SetNonblock(socketFD, true)
+	if dumpableErr != nil || nonblockErr != nil {
 		return 1
 	}
 	socket := os.NewFile(socketFD, "supervisor")

@@ -41,21 +41,22 @@ func writeRoot(root string, user sandboxUser, c *driver.Config) error {
 		return err
 	}
 	for _, dir := range mergedDirs {
-		if target, notLink := os.Readlink(dir); notLink == nil {
+		if target, err := os.Readlink(dir); err == nil {
 			if err := os.Symlink(target, root+dir); err != nil {
 				return err
 			}
 		}
 	}
 	host, _ := os.Hostname() // programs only need it to look up their own address
-	for name, text := range map[string]string{
+	files := map[string]string{
 		"passwd": fmt.Sprintf("root:x:0:0::/:/bin/false\nnobody:x:65534:65534::/:/bin/false\n%s:x:%d:%d::%s:/bin/sh\n",
 			userName, user.uid, user.gid, HomeDir),
 		"group":         fmt.Sprintf("root:x:0:\nnogroup:x:65534:\n%s:x:%d:\n", userName, user.gid),
 		"hosts":         fmt.Sprintf("127.0.0.1 localhost %s\n::1 localhost\n", host),
 		"nsswitch.conf": "passwd: files\ngroup: files\nhosts: files dns\n",
 		"resolv.conf":   driver.ResolvConf(c.Attachment.Gateway.String(), c.Attachment.Search, c.Attachment.Options),
-	} {
+	}
+	for name, text := range files {
 		file := filepath.Join(etc, name)
 		if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
 			return err
@@ -72,8 +73,8 @@ func bind(source, destination string, options ...string) specs.Mount {
 		Options: append(options, "nosuid", "nodev")}
 }
 
-// kernelMounts returns the file systems that have no directory on the node. Their files count as memory, so a full one
-// leaves the program half of its limit.
+// kernelMounts returns the file systems that have no directory on the node. Files in a tmpfs count as memory, so each
+// scratch directory is limited to half of the memory limit.
 func kernelMounts(memoryMiB int64) []specs.Mount {
 	mount := func(kind, destination, options string) specs.Mount {
 		return specs.Mount{Type: kind, Source: kind, Destination: destination, Options: strings.Split(options, ",")}
@@ -91,7 +92,8 @@ func kernelMounts(memoryMiB int64) []specs.Mount {
 	}
 }
 
-// systemMounts returns the mounts for systemPaths and more, and the places where they would show a hidden directory.
+// systemMounts returns read-only mounts for systemPaths and for the paths in more. masked lists the paths in the
+// sandbox at which these mounts would expose a hidden directory.
 func systemMounts(more, hidden []string) (mounts []specs.Mount, masked []string) {
 	paths := slices.Concat(systemPaths[:], more)
 	for _, dir := range mergedDirs {

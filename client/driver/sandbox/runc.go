@@ -66,7 +66,10 @@ func launch(dir string, spec *supervised.Spec, stdout, stderr *os.File) (*superv
 		WorkDir: spec.WorkDir}
 	reports := json.NewDecoder(io.LimitReader(socket, 1<<20))
 	var started initReport
-	if json.NewEncoder(socket).Encode(command) != nil || reports.Decode(&started) != nil {
+	if err := json.NewEncoder(socket).Encode(command); err != nil {
+		return nil, launchFailure(dir)
+	}
+	if err := reports.Decode(&started); err != nil {
 		return nil, launchFailure(dir)
 	}
 	if started.Error != "" {
@@ -135,7 +138,8 @@ func childKnownAs(parent, inner int) int {
 	for _, pid := range supervised.Children(parent) {
 		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid)) // it may have exited
 		_, rest, _ := bytes.Cut(status, []byte("\nNSpid:"))
-		if ids, _, _ := bytes.Cut(rest, []byte("\n")); bytes.HasSuffix(ids, fmt.Append(nil, "\t", inner)) {
+		ids, _, _ := bytes.Cut(rest, []byte("\n")) // one for each namespace, the innermost last
+		if bytes.HasSuffix(ids, fmt.Append(nil, "\t", inner)) {
 			return pid
 		}
 	}

@@ -56,8 +56,9 @@ type settings struct {
 	Attachment driver.Attachment
 }
 
-// New returns a driver that runs p in a sandbox. That doesn't see the hidden directories, even if they are under /usr.
-// A node's sandboxed drivers must have their Config.Dir in the same parent directory, where they share the user IDs.
+// New returns a driver that runs p in a sandbox. The sandbox doesn't see the hidden directories, even if they are under
+// /usr. A node's sandboxed drivers must have their Config.Dir in the same parent directory, where they share the user
+// IDs.
 func New(c supervised.Config, p Program, hidden ...string) (*Driver, error) {
 	parent := filepath.Dir(c.Dir)
 	i := &isolation{program: p, hidden: append([]string{parent}, hidden...),

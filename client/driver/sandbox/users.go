@@ -93,7 +93,10 @@ func (u sandboxUsers) expire() {
 		return
 	}
 	processes, err := os.ReadDir("/proc")
-	if err != nil || os.WriteFile(filepath.Join(u.dir, expiredFile), nil, 0o600) != nil {
+	if err != nil {
+		return
+	}
+	if err := os.WriteFile(filepath.Join(u.dir, expiredFile), nil, 0o600); err != nil {
 		return
 	}
 	running := map[string]bool{}
@@ -132,8 +135,9 @@ func (u sandboxUser) takeFiles(ctx context.Context, c *driver.Config, home strin
 	})
 }
 
-// takeVolume takes over the files of other sandbox users, such as the one that the job had on another node. It leaves
-// those of containers alone, which may be running. The top directory comes last, and shows that the work is done.
+// takeVolume takes over the files of other sandbox users, such as the user that the job had on another node. It skips
+// the files of containers, because these may still be running. It changes the top directory last, so that its owner
+// shows that the work is done.
 func (u sandboxUser) takeVolume(ctx context.Context, path string) error {
 	var top unix.Stat_t
 	if err := unix.Stat(path, &top); err != nil || int(top.Uid) == u.uid {

@@ -174,8 +174,9 @@ func currentGroups(root string) (map[string]string, error) {
 	}
 	defer f.Close()
 	current := map[string]string{}
-	for s := bufio.NewScanner(f); s.Scan(); {
-		parts := strings.SplitN(s.Text(), ":", 3) // ID:controllers:path
+	lines := bufio.NewScanner(f)
+	for lines.Scan() {
+		parts := strings.SplitN(lines.Text(), ":", 3) // ID:controllers:path
 		if len(parts) != 3 {
 			continue
 		}

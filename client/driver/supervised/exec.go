@@ -210,18 +210,18 @@ func (s *streams) run(ctx context.Context, command *exec.Cmd, program *process,
 	done := make(chan error, 1)
 	s.all.Go(func() { done <- awaitChild(pid) })
 
-	signals, sizes, over := s.r.Signals, s.r.Resize, callCtx.Done()
+	signals, sizes, canceled := s.r.Signals, s.r.Resize, callCtx.Done()
 	var failed error
-	var again <-chan time.Time
+	var killAgain <-chan time.Time
 	for running := true; running; {
 		select {
 		case failed = <-done:
 			running = false
-		case <-over:
-			over = nil
+		case <-canceled:
+			canceled = nil
 			send(pid, unix.SIGKILL) // This is safe because the PID cannot be reused until we reap the child.
-			again = time.After(time.Second)
-		case <-again: // In a sandbox, the first signal only ends the command, and not its parent.
+			killAgain = time.After(time.Second)
+		case <-killAgain: // In a sandbox, the first signal only ends the command, and not its parent.
 			send(pid, unix.SIGKILL)
 		case n, ok := <-signals:
 			if !ok {

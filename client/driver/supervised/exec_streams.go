@@ -167,7 +167,8 @@ func (s *streams) begin(failed context.CancelCauseFunc) {
 // drainQuiet timeout or if the drainBytes limit is reached.
 func (s *streams) copyOutput(from *os.File, to io.Writer) error {
 	left := drainBytes
-	for buffer := make([]byte, 32<<10); left > 0; {
+	buffer := make([]byte, 32<<10)
+	for left > 0 {
 		if s.ended.Load() {
 			_ = from.SetReadDeadline(time.Now().Add(drainQuiet))
 		}

@@ -26,8 +26,9 @@ func SetFileLimit() {
 	}
 }
 
-// startUnprotected starts the program without the advantages that the supervisor has from the agent. The supervisor
-// takes the program's score for that moment, because a later change would miss the program's first children.
+// startUnprotected starts the program without the CPU priority and OOM protection that the supervisor inherits from the
+// agent. The supervisor briefly sets its own OOM score to the program's, so that the program inherits it. Setting the
+// score after the start would miss the program's first children.
 func (s *supervisor) startUnprotected(command *exec.Cmd) error {
 	SetFileLimit()
 	if len(s.group.dirs) == 0 {

@@ -158,8 +158,8 @@ func watchDir(dir string) (*os.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("failed to watch for output: %w", err)
 	}
-	if _, err := unix.InotifyAddWatch(fd, dir,
-		unix.IN_MODIFY|unix.IN_CREATE|unix.IN_MOVED_TO|unix.IN_DELETE_SELF|unix.IN_ONLYDIR); err != nil {
+	const mask = unix.IN_MODIFY | unix.IN_CREATE | unix.IN_MOVED_TO | unix.IN_DELETE_SELF | unix.IN_ONLYDIR
+	if _, err := unix.InotifyAddWatch(fd, dir, mask); err != nil {
 		return nil, errors.Join(fmt.Errorf("failed to watch %s for output: %w", dir, err), unix.Close(fd))
 	}
 	return os.NewFile(uintptr(fd), "inotify"), nil
@@ -167,10 +167,12 @@ func watchDir(dir string) (*os.File, error) {
 
 // drainEvents reads all pending events and reports whether there were any.
 func drainEvents(fd int) bool {
-	any := false
-	for buffer := make([]byte, 4096); ; any = true {
+	found := false
+	buffer := make([]byte, 4096)
+	for {
 		if n, err := unix.Read(fd, buffer); n <= 0 || err != nil {
-			return any
+			return found
 		}
+		found = true
 	}
 }

@@ -22,7 +22,7 @@ import (
 var _ driver.Pauser = (*Driver)(nil)
 
 // Pause implements driver.Pauser. It uses SIGSTOP, because an instance may have no cgroup. Parents stop before their
-// Children and continue after them, so that none of them sees a stopped child.
+// children and continue after them, so that none of them sees a stopped child.
 func (d *Driver) Pause(ctx context.Context, h driver.Handle) error {
 	for again := true; again; { // A process may fork before it stops.
 		all, err := d.processes(h)
@@ -49,7 +49,7 @@ func (d *Driver) Pause(ctx context.Context, h driver.Handle) error {
 func (d *Driver) Resume(_ context.Context, h driver.Handle) error {
 	all, err := d.processes(h)
 	for _, p := range slices.Backward(all) {
-		// What the agent may not signal, it hasn't stopped.
+		// Ignore EPERM. If the agent may not signal a process, Pause hasn't stopped it.
 		if failed := p.signal(syscall.SIGCONT); !errors.Is(failed, syscall.EPERM) {
 			err = cmp.Or(err, failed)
 		}
@@ -97,11 +97,15 @@ func (i identity) stopped() bool {
 	if now, _, _ := readStat(i.PID); now != i {
 		return true
 	}
-	return !slices.ContainsFunc(threadFiles(i.PID, "stat"), func(file string) bool {
+	const stoppedOrExited = "TtZX" // the states in proc_pid_stat(5)
+	for _, file := range threadFiles(i.PID, "stat") {
 		stat, _ := os.ReadFile(file) // the thread may have exited
 		fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
-		return len(fields) > 0 && !bytes.ContainsAny(fields[0], "TtZX")
-	})
+		if len(fields) > 0 && !bytes.ContainsAny(fields[0], stoppedOrExited) {
+			return false
+		}
+	}
+	return true
 }
 
 func (i identity) signal(s syscall.Signal) error {

@@ -39,12 +39,14 @@ func readStat(pid int) (i identity, zombie, ok bool) {
 		return identity{}, false, false
 	}
 	// The second field is the name in parentheses, which can contain any characters. The third field is the state.
-	fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
+	nameEnd := strings.LastIndexByte(string(stat), ')')
+	fields := strings.Fields(string(stat[nameEnd+1:]))
 	if len(fields) < 20 {
 		return identity{}, false, false
 	}
 	start, err := strconv.ParseUint(fields[19], 10, 64)
-	return identity{PID: pid, Start: start}, fields[0] == "Z" || fields[0] == "X", err == nil
+	zombie = fields[0] == "Z" || fields[0] == "X"
+	return identity{PID: pid, Start: start}, zombie, err == nil
 }
 
 // identify returns the identity of a live process. ok is false if the process has exited.
@@ -79,9 +81,9 @@ func (i identity) open() (*process, error) {
 func openProcess(pid int) (*process, error) {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if err == nil {
+		// Non-blocking mode lets us wait for the process without tying up an OS thread.
 		err = unix.SetNonblock(fd, true)
 		if err != nil {
-			// Non-blocking mode lets us wait for the process without tying up an OS thread.
 			unix.Close(fd)
 		}
 	}

@@ -46,9 +46,13 @@ func (d *Driver) Stop(ctx context.Context, h driver.Handle, signal string, timeo
 	}
 	defer program.close()
 	deadline := time.Now().Add(timeout)
-	asking, cancel := context.WithDeadline(ctx, deadline)
+	shutdownCtx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	if number == syscall.SIGKILL || !d.shutDown(asking, h) {
+	askedToStop := false
+	if number != syscall.SIGKILL {
+		askedToStop = d.shutDown(shutdownCtx, h)
+	}
+	if !askedToStop {
 		if err := program.signal(number); err != nil {
 			return false, err
 		}
@@ -179,9 +183,9 @@ func (d *Driver) exitOf(dir string, s *Run) (*driver.Exit, error) {
 		supervisor.close()
 		return nil, nil
 	}
+	// Check again, since the supervisor may have written the exit status just before it exited.
 	x, err = readExit(dir)
 	if x != nil || err != nil {
-		// Check again, since the supervisor may have written the exit status just before it exited.
 		return x, err
 	}
 	boot, err := BootID()

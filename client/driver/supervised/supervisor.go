@@ -63,17 +63,18 @@ func Supervise(args []string, launch Launcher) int {
 	resp := startReport{}
 	if err != nil {
 		var failed *driver.StartError
-		resp.Error, resp.Permanent = err.Error(), errors.As(err, &failed) && failed.Permanent
+		resp.Error = err.Error()
+		resp.Permanent = errors.As(err, &failed) && failed.Permanent
 	} else {
 		resp.State = s.state
 	}
-	reported := json.NewEncoder(reports).Encode(resp)
+	reportErr := json.NewEncoder(reports).Encode(resp)
 	reports.Close()
 	if err != nil {
 		return 1
 	}
-	if reported != nil {
-		fmt.Fprintln(os.Stderr, "supervise: failed to report startup; killing the process:", reported)
+	if reportErr != nil {
+		fmt.Fprintln(os.Stderr, "supervise: failed to report startup; killing the process:", reportErr)
 		signals <- abortSignal
 	}
 	if err := s.finish(); err != nil {
@@ -217,13 +218,13 @@ func (s *supervisor) launchOnHost(stdout, stderr *os.File) (pid int, err error) 
 		fmt.Fprintln(os.Stderr, "supervise: failed to apply resource limits:", err)
 		leave = func() error { return nil }
 	}
-	opened, err := s.group.attributes(command.SysProcAttr)
+	closeGroup, err := s.group.attributes(command.SysProcAttr)
 	if err == nil {
 		err = s.startUnprotected(command)
-		opened()
+		closeGroup()
 	}
-	if left := leave(); left != nil {
-		fmt.Fprintln(os.Stderr, "supervise:", left)
+	if leaveErr := leave(); leaveErr != nil {
+		fmt.Fprintln(os.Stderr, "supervise:", leaveErr)
 	}
 	if err != nil {
 		// The path has already been checked, so these errors point to a problem with the file, directory or user
@@ -258,7 +259,8 @@ func (s *supervisor) command() (*exec.Cmd, error) {
 // program keeps running.
 func (s *supervisor) copy(stream transcript.Stream, from *os.File) {
 	lost := false
-	for buffer := make([]byte, 32<<10); ; {
+	buffer := make([]byte, 32<<10)
+	for {
 		n, err := from.Read(buffer)
 		if n > 0 {
 			if err := s.output.Write(stream, buffer[:n]); err != nil && !lost {
@@ -302,7 +304,8 @@ func (s *supervisor) finish() error {
 // reap waits for the program, then kills and reaps its descendants, which have become our children. If program is
 // 0, it kills them at once.
 func (s *supervisor) reap(program int) (status unix.WaitStatus) {
-	for ended := program == 0; ; {
+	ended := program == 0
+	for {
 		if ended {
 			s.group.kill()
 			for _, pid := range Children(os.Getpid()) {

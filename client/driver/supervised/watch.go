@@ -117,8 +117,8 @@ func (d *Driver) Watch(ctx context.Context, ended func(driver.Handle, driver.Exi
 	if err != nil {
 		return fmt.Errorf("failed to watch instances: %w", err)
 	}
+	// Non-blocking mode lets us wait for events without tying up an OS thread.
 	if err := unix.SetNonblock(fd, true); err != nil {
-		// Non-blocking mode lets us wait for events without tying up an OS thread.
 		return errors.Join(fmt.Errorf("failed to watch instances: %w", err), unix.Close(fd))
 	}
 	w := &watcher{d: d, ended: ended, poll: os.NewFile(uintptr(fd), "epoll"), seen: map[driver.Handle]bool{},

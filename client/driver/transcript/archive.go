@@ -272,7 +272,8 @@ func readFile(path string, fn func(Record) error) error {
 		return fmt.Errorf("failed to open saved output: %w", err)
 	}
 	defer f.Close()
-	for r := NewReader(f); ; {
+	r := NewReader(f)
+	for {
 		record, err := r.Next()
 		if errors.Is(err, io.EOF) {
 			return nil

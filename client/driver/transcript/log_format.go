@@ -55,13 +55,18 @@ type encoder struct{ at time.Time } // time of the previous record
 func (e *encoder) append(b []byte, r Record) []byte {
 	if !r.At.IsZero() && !r.At.Equal(e.at) {
 		e.at = r.At
-		b = append(r.At.UTC().AppendFormat(append(b, timeMark), timeFormat), '\n')
+		b = append(b, timeMark)
+		b = r.At.UTC().AppendFormat(b, timeFormat)
+		b = append(b, '\n')
 	}
 	b = append(b, byte(r.Stream))
 	if r.Whole() {
-		return append(append(b, ' '), r.Text...)
+		b = append(b, ' ')
+		return append(b, r.Text...)
 	}
-	return append(append(append(b, '+'), r.Text...), '\n')
+	b = append(b, '+')
+	b = append(b, r.Text...)
+	return append(b, '\n')
 }
 
 // Split splits a stream's output into records and calls fn with each of them. The records' Text fields alias p.
@@ -101,7 +106,7 @@ func (r *Reader) Next() (Record, error) {
 			r.part = append(r.part, line...)
 			return Record{}, io.EOF
 		case errors.Is(err, bufio.ErrBufferFull): // the line is too long for a record, so skip it
-			r.part = append(r.part[:0], 'x')
+			r.part = append(r.part[:0], 'x') // No stream is called x, so parse rejects the rest of the line.
 			continue
 		case err != nil:
 			return Record{}, fmt.Errorf("failed to read saved output: %w", err)

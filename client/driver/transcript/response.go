@@ -56,7 +56,8 @@ func (a *Response) Add(r Record) error {
 	}
 	l := a.lines[r.Stream]
 	if !l.open {
-		l.at, l.skipped = r.At, !r.At.IsZero() && r.At.Before(a.request.Since)
+		l.at = r.At
+		l.skipped = !r.At.IsZero() && r.At.Before(a.request.Since)
 	}
 	l.open = !r.Whole()
 	switch {
@@ -94,8 +95,8 @@ func (a *Response) gap() error {
 	if !a.inRun && !a.following {
 		return nil
 	}
+	// Flush incomplete lines so that they are not joined to the output after the gap.
 	if err := a.EndRun(); err != nil {
-		// Flush incomplete lines so that they are not joined to the output after the gap.
 		return err
 	}
 	return a.writeGap()
@@ -143,7 +144,10 @@ func (a *Response) EndHistory() error {
 	defer a.budget.release()
 	records := past.Records()
 	for i, r := range records {
-		if left := len(records) - i; left < a.request.Tail && slices.Contains(a.cuts, past.added-left) {
+		remaining := len(records) - i
+		lineNumber := past.added - remaining
+		// A cut only matters if the request wants more lines than follow it.
+		if remaining < a.request.Tail && slices.Contains(a.cuts, lineNumber) {
 			if err := a.writeGap(); err != nil {
 				return err
 			}

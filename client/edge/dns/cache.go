@@ -40,7 +40,10 @@ func (c *cache) get(q question) *dns.Msg {
 	}
 	age := uint32(time.Since(entry.storedAt) / time.Second)
 	answer := new(dns.Msg)
-	if age >= entry.ttl || answer.Unpack(entry.packed) != nil {
+	if age >= entry.ttl {
+		return nil
+	}
+	if err := answer.Unpack(entry.packed); err != nil {
 		return nil
 	}
 	for _, r := range records(answer) {

@@ -22,7 +22,8 @@ func (s *Server) searchedAnswer(client netip.Addr, query, reply *dns.Msg) int {
 	name := strings.ToLower(strings.TrimSuffix(query.Question[0].Name, "."))
 	m := s.config.JobMember(client)
 	switch {
-	case m != nil && m.Internal: // A query is a way out too. Without an answer, Docker would let the program wait.
+	case m != nil && m.Internal:
+		// This container must not reach the outside, not even through DNS. Answer anyway, or Docker lets it wait.
 		return dns.RcodeNameError
 	case m == nil || dns.IsSubDomain(zone, name+"."):
 		return s.observedAnswer(client, query, reply)

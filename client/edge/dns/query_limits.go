@@ -24,8 +24,9 @@ type limits struct {
 func (l *limits) startForward(client netip.Addr) (done func(), ok bool) {
 	holder := client.String()
 	rule := func(own, total, n int64) bool {
-		return share.Fixed(clientForwards, nodeForwards)(own, total, n) ||
-			share.Fixed(sureForwards, nodeForwards+sureForwards*maxClients)(own, total, n)
+		withinLimit := share.Fixed(clientForwards, nodeForwards)
+		guaranteed := share.Fixed(sureForwards, nodeForwards+sureForwards*maxClients)
+		return withinLimit(own, total, n) || guaranteed(own, total, n)
 	}
 	if !l.forwards.Take(holder, 1, rule) {
 		return nil, false

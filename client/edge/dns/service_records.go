@@ -90,7 +90,7 @@ func (s *Server) lookup(client netip.Addr, name string) (*table.Service, error) 
 	return s.config.Table.LookupFor(ctx, client, api.ResolveServiceName(s.namespaceOf(client), name))
 }
 
-// namespaceOf returns the default namespace for the node's own programs.
+// namespaceOf returns the client's namespace. The node's own programs get the default namespace.
 func (s *Server) namespaceOf(client netip.Addr) string {
 	if s.config.Caller == nil {
 		return api.DefaultNamespace
@@ -125,8 +125,8 @@ func answerAddress(addr netip.Addr, reply *dns.Msg) int {
 	return dns.RcodeSuccess
 }
 
-// answerSRV lists the slots that have a healthy instance, as a caller in the namespace own names them.
-func answerSRV(service *model.Service, own, label, protocol string, reply *dns.Msg) int {
+// answerSRV lists the slots that have a healthy instance. The host names are those that work in the caller's namespace.
+func answerSRV(service *model.Service, namespace, label, protocol string, reply *dns.Msg) int {
 	i := slices.IndexFunc(service.Ports, func(p api.ServicePort) bool {
 		portProtocol := "_tcp"
 		if p.UDP {
@@ -153,8 +153,9 @@ func answerSRV(service *model.Service, own, label, protocol string, reply *dns.M
 	}
 	slices.Sort(slots)
 	for _, slot := range slices.Compact(slots) { // A slot can have two instances during an update.
+		host := api.ServiceHost(namespace, api.ServiceName(service.Job, service.Task))
 		reply.Answer = append(reply.Answer, &dns.SRV{Hdr: header(q, srvTTL), Weight: 1, Port: service.Ports[i].At,
-			Target: fmt.Sprintf("%d.%s.", slot, api.ServiceHost(own, api.ServiceName(service.Job, service.Task)))})
+			Target: fmt.Sprintf("%d.%s.", slot, host)})
 	}
 	return dns.RcodeSuccess
 }

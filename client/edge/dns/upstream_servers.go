@@ -36,7 +36,8 @@ func newUpstreams(files resolverFiles, ours func(netip.Addr) bool) *upstreams {
 func (u *upstreams) current() *forwarder {
 	if time.Since(*u.readAt.Load()) >= reloadInterval {
 		u.reloader.Run()
-		u.readAt.Store(new(time.Now())) // Until now, concurrent queries wait too. Resolvers send two at once.
+		// Set the time after the reload, so that concurrent queries wait for it too. Resolvers send two at once.
+		u.readAt.Store(new(time.Now()))
 	}
 	return u.forwarder.Load()
 }

@@ -1,5 +1,5 @@
-// Package outcome records what an edge's visitors get. It decides which routes keep failing, and keeps a sample of each
-// version's requests, with which the leader judges a rollout.
+// Package outcome records the responses that an edge's visitors get. It decides which routes keep failing. It also
+// keeps a sample of each version's requests, which the leader uses to judge a deployment.
 package outcome
 
 import (
@@ -81,20 +81,20 @@ func (r *Recorder) Record(q Request, now time.Time) {
 		state = &route{periodEnd: now.Add(period), usual: &usual{}}
 		r.routes[q.Route] = state
 	}
-	v := believed
+	evidence := believed
 	if q.Outcome == api.OutcomeServed {
 		state.usual.noteServed(&q)
 	} else if q.Outcome.Failed() {
-		v = state.usual.noteFailed(&q, now)
+		evidence = state.usual.noteFailed(&q, now)
 	}
-	was := state.failing
-	if v == believed {
+	wasFailing := state.failing
+	if evidence == believed {
 		state.add(&q, now)
 	}
-	if state.failing && !was {
+	if state.failing && !wasFailing {
 		r.began.Notify()
 	}
-	saysNothingOfProgram := q.Outcome == api.OutcomeRejected || v == provoked
+	saysNothingOfProgram := q.Outcome == api.OutcomeRejected || evidence == provoked
 	if q.Version == 0 || saysNothingOfProgram {
 		return
 	}
@@ -133,7 +133,7 @@ func (r *Recorder) failing(now time.Time) []rpc.FailingRoute {
 		}
 	}
 	r.mu.Unlock()
-	// If there are too many, each report must leave out the same ones.
+	// Sort the routes, so that each report leaves out the same ones if there are too many.
 	all := slices.SortedFunc(maps.Values(found), func(a, b rpc.FailingRoute) int {
 		return cmp.Or(cmp.Compare(a.Service, b.Service), cmp.Compare(a.Pattern+a.Exposed, b.Pattern+b.Exposed))
 	})

@@ -21,7 +21,7 @@ const (
 	// It has recovered if less than goodPercent have failed in goodPeriods. The gap to badPercent prevents flapping.
 	goodPeriods = 4
 	goodPercent = 10
-	// If its visitors stay away, goodAnswers after the last failure are enough.
+	// A route with little traffic has recovered after goodAnswers responses and a whole window without a failure.
 	goodAnswers = 5
 	// forgetAfter ends a failure that no request has confirmed. Uptime monitors call at least every five minutes.
 	forgetAfter = 10 * time.Minute
@@ -41,8 +41,10 @@ type route struct {
 	streakSince time.Time
 	failedAt    time.Time
 	cause       api.RequestOutcome
-	answers     int // since the last failure; one that ends an outage, or comes much later, counts as goodAnswers
-	failing     bool
+	// answers counts the responses since the last failure. It jumps to goodAnswers if a response ends an outage, or
+	// comes at least minOutage after the failure.
+	answers int
+	failing bool
 }
 
 func (r *route) add(q *Request, now time.Time) {
@@ -130,10 +132,11 @@ func (r *route) latest(periods int) (sum counts) {
 	return sum
 }
 
-// percent is only 100 if the route is down.
+// percent returns the recent failure rate to report. It is at least goodPercent, and only 100 if the route is down.
 func (r *route) percent() int {
 	if r.down() {
 		return 100
 	}
-	return min(max(r.latest(1+goodPeriods).percent(), goodPercent), 99)
+	recent := r.latest(1 + goodPeriods)
+	return min(max(recent.percent(), goodPercent), 99)
 }

@@ -25,7 +25,8 @@ const (
 // Fingerprint has the hashes of a model.RequestSample.
 type Fingerprint struct{ URL, Page, Visitor uint32 }
 
-// FingerprintOf hashes a visitor's address and the parts of a request with FNV-1a.
+// FingerprintOf hashes a visitor's address and the parts of a request with FNV-1a. The Page hash treats every word that
+// contains a digit as the same ID, so /orders/17 and /orders/18 are one page.
 func FingerprintOf(visitor netip.Addr, parts ...string) Fingerprint {
 	f := Fingerprint{offset, offset, offset}
 	for _, b := range visitor.As16() {
@@ -70,8 +71,8 @@ func hashText(hash uint32, text string) uint32 {
 	return hash
 }
 
-// samples holds the latest requests to a service. Each version has its own, so that a new one can still be compared
-// with the old one after that has stopped.
+// samples holds the latest requests to a service. Each version has its own ring, so that a new version can still be
+// compared with the old one after the old one has stopped.
 type samples struct {
 	start    time.Time
 	versions []*versionSamples
@@ -81,8 +82,8 @@ type versionSamples struct {
 	version uint64
 	ring    [perVersion]sample
 	added   int
-	second  time.Duration
-	taken   [251]uint8 // in that second, by the page's hash
+	second  time.Duration // of the latest request, in whole seconds since samples.start
+	taken   [251]uint8    // the number of samples in that second, by the page's hash
 }
 
 type sample struct {

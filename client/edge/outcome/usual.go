@@ -6,13 +6,13 @@ import (
 	"cube/api"
 )
 
-// crowdSpan is the time within which three visitors must fail. Then their requests are not taken for a scanner's.
+// If three different visitors fail within crowdSpan, their failures are real and not a scanner's.
 const crowdSpan = time.Minute
 
 // usual tells a route's real failures from those that a stranger provokes with an odd method, path, header or body.
 // The best evidence is that the route has served the same request before. See the edge's DESIGN.md.
 type usual struct {
-	seen      [512]uint32 // some recent keys, each at its own remainder
+	seen      [512]uint32 // recent keys, indexed by key modulo the length; a collision overwrites
 	hasServed bool
 	failed    [3]failedVisitor // different visitors, newest first
 }
@@ -33,13 +33,14 @@ const (
 	believed
 )
 
-// The keys of a request. They differ in their first part, so that they don't collide where the others are equal.
+// These are the keys of a request in usual.seen. The leading number keeps keys of different kinds from colliding.
 func (q *Request) pageKey() uint32    { return mix(1, q.Page) }
 func (q *Request) exactKey() uint32   { return mix(2, q.URL, q.Headers) }
 func (q *Request) visitorKey() uint32 { return mix(3, q.Page, q.Headers, q.Visitor) }
 func (q *Request) failedKey() uint32  { return mix(4, q.Page) }
 
-// mix spreads the bits with the 32-bit golden ratio, since the remainder only takes the lowest.
+// mix combines hashes. It multiplies by the 32-bit golden ratio and folds the high bits down, because the index into
+// usual.seen only uses the lowest bits.
 func mix(parts ...uint32) (key uint32) {
 	for _, part := range parts {
 		key = (key ^ part) * 2654435769
@@ -77,11 +78,11 @@ func (u *usual) noteFailed(q *Request, now time.Time) verdict {
 		return provoked
 	}
 	pageWorked := u.has(q.pageKey())
-	insists := false
+	firstOrRetried := false
 	if !u.hasServed {
 		// There is nothing to compare with. A real client retries a page that fails, while a scanner moves on.
 		firstFailure := u.failed[0].at.IsZero()
-		insists = firstFailure || u.has(q.failedKey())
+		firstOrRetried = firstFailure || u.has(q.failedKey())
 		u.add(q.failedKey())
 	}
 	span := crowdSpan
@@ -90,7 +91,7 @@ func (u *usual) noteFailed(q *Request, now time.Time) verdict {
 	}
 	isCrowd := u.joinCrowd(q.Visitor, now, span)
 	switch {
-	case isCrowd, insists, q.FrontPage && !pageWorked:
+	case isCrowd, firstOrRetried, q.FrontPage && !pageWorked:
 		return believed
 	case pageWorked:
 		return provoked
@@ -98,8 +99,8 @@ func (u *usual) noteFailed(q *Request, now time.Time) verdict {
 	return unproven
 }
 
-// joinCrowd records a visitor's failure, and reports whether two others have failed within span. Failures in a row
-// count once, so that a flood can't ride on the failures of others.
+// joinCrowd records a visitor's failure, and reports whether two other visitors have failed within span. Only the first
+// of a visitor's consecutive failures can return true. Otherwise, two real failures would make a whole flood count.
 func (u *usual) joinCrowd(visitor uint32, now time.Time, span time.Duration) bool {
 	if u.failed[0].visitor == visitor {
 		u.failed[0].at = now

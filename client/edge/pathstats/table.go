@@ -18,7 +18,7 @@ const (
 	// MaxPaths is the most that a Table may hold for each period. Each takes up to 400 bytes.
 	MaxPaths     = rpc.MaxPaths / 2
 	maxPathBytes = 120
-	// evictionSample is how many paths compete for their place when a new one arrives.
+	// evictionSample is how many random paths are compared to choose the one to evict.
 	evictionSample = 8
 )
 
@@ -149,6 +149,6 @@ func isID(segment string) bool {
 		}
 	}
 	isNumber := digits > 0 && digits == len(segment)
-	looksRandom := len(segment) >= 12 && 3*(digits+capitals) >= len(segment)
+	looksRandom := len(segment) >= 12 && 3*(digits+capitals) >= len(segment) // at least a third are digits or capitals
 	return digits >= 3 || isNumber || looksRandom
 }

@@ -17,9 +17,9 @@ import (
 const (
 	// repeatInterval is how often a refusal that keeps happening is reported. The first one is reported at once.
 	repeatInterval = 10 * time.Second
-	// maxTargets limits the targets of each kind for one caller, and so what a scan can cost.
+	// maxTargets limits the targets of each kind for one caller. This bounds the cost of a port scan.
 	maxTargets = 4
-	// maxCallers is twice the size of a bridge. It only matters while the agent takes nothing.
+	// maxCallers is twice the size of a bridge. It is only reached if the agent doesn't collect the refusals.
 	maxCallers = 2048
 )
 
@@ -97,7 +97,8 @@ func (c *Counter) take(now time.Time) (taken []model.Refusal, next time.Time) {
 	defer c.mu.Unlock()
 	var pending []*tally
 	for caller, list := range c.byCaller {
-		if !slices.ContainsFunc(list, func(t *tally) bool { return !t.idle(now) }) {
+		active := func(t *tally) bool { return !t.idle(now) }
+		if !slices.ContainsFunc(list, active) {
 			delete(c.byCaller, caller)
 		}
 		for _, t := range list {

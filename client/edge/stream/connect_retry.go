@@ -49,7 +49,8 @@ func (p *Proxy) connect(ctx context.Context, t target, dial func(*table.Backend,
 	if i < 0 {
 		return nil, errNoPort
 	}
-	request := table.Request{Port: ports[i].Label, Local: t.label == "", Lost: t.label == "", Deadline: deadline}
+	internal := t.label == "" // Only exposed ports select by label.
+	request := table.Request{Port: ports[i].Label, Local: internal, Lost: internal, Deadline: deadline}
 	for {
 		backend, err := p.pick(ctx, service, t.caller, request)
 		if err != nil {

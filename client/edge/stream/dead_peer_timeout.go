@@ -12,7 +12,8 @@ const (
 	deadPeerTimeout = 10 * time.Second
 	// stalledTimeout is how long one side may read nothing after the other has closed. It may be stuck in a write.
 	stalledTimeout = time.Minute
-	// deliveryInterval is short because that write only fails once the delivery has been noticed.
+	// deliveryInterval is how often awaitDelivery polls. It is short because such a stuck write only fails after
+	// awaitDelivery has returned.
 	deliveryInterval = 50 * time.Millisecond
 )
 
@@ -20,8 +21,8 @@ const (
 // minutes for a TCP timeout.
 func (c *connection) probeInstance() { tcpstate.WhenDead(c.instance, deadPeerTimeout, c.reset) }
 
-// awaitDelivery waits for as long as the remaining side makes progress with what the other sent before it closed.
-// Closing a socket that has unread data would discard the rest.
+// awaitDelivery waits until the remaining side has received everything that the other side sent before it closed.
+// Closing a socket that has unread data would discard the rest. If delivery stalls, it resets the connection.
 func (c *connection) awaitDelivery(remaining *net.TCPConn) {
 	var delivered uint64
 	for stalled := time.Duration(0); stalled < stalledTimeout; stalled += deliveryInterval {

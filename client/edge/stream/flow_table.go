@@ -22,7 +22,8 @@ const (
 	// long as the others, and at least for minSessionIdle, so that a flood mostly evicts its own flows.
 	sessionWeight  = 30
 	minSessionIdle = time.Second
-	// flowBytes is what a flow holds. Flows are not shed by their senders' weight, because anybody can forge a sender.
+	// flowBytes is the memory that a flow holds. Flows are not charged to their sender's budget, because anybody can
+	// forge the sender of a datagram.
 	flowBytes = 8 << 10
 )
 
@@ -99,7 +100,9 @@ func (t *flowTable) exhausted(client flowOwner) (_ flowOwner, full bool) {
 		return client, true
 	}
 	namespace := client.wholeNamespace()
-	return namespace, !share.Hard(int64(t.max))(int64(len(t.byOwner[namespace])), int64(t.total), 1)
+	fits := share.Hard(int64(t.max))
+	held := int64(len(t.byOwner[namespace]))
+	return namespace, !fits(held, int64(t.total), 1)
 }
 
 // idlest returns the flow to evict, or nil if all are in use.
@@ -123,7 +126,8 @@ func (f *flow) idleness() (_ time.Duration, evictable bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	idle := time.Since(f.usedAt)
-	if f.datagrams > 2 {
+	isSession := f.datagrams > 2
+	if isSession {
 		return idle / sessionWeight, idle >= minSessionIdle
 	}
 	return idle, f.datagrams > 0 // Otherwise, it still waits for an instance.

@@ -21,14 +21,15 @@ func (p *Proxy) ServeNames(ctx context.Context, d Destinations, udp net.PacketCo
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		p.accept(tcp, func(c *connection) error {
-			if err := c.hold(p.internalTCP.acquire(ipOf(c.client.RemoteAddr()))); err != nil {
+			caller := ipOf(c.client.RemoteAddr())
+			if err := c.hold(p.internalTCP.acquire(caller)); err != nil {
 				return err
 			}
 			to, err := d.TCPDestination(c.client)
 			if err != nil {
 				return err
 			}
-			return c.dial(target{service: d.Name(to.Addr()), at: to.Port(), caller: ipOf(c.client.RemoteAddr())})
+			return c.dial(target{service: d.Name(to.Addr()), at: to.Port(), caller: caller})
 		})
 	})
 	u := &udpProxy{Proxy: p, conn: udp.(*net.UDPConn), table: p.internalUDP}

@@ -28,7 +28,8 @@ func (p *Proxy) pick(ctx context.Context, service *table.Service, caller netip.A
 	if !caller.IsValid() {
 		return service.Pick(ctx, r)
 	}
-	for deadline := r.Deadline; ; {
+	deadline := r.Deadline
+	for {
 		from := service
 		if slot := p.slotOf(caller, service.Spec()); slot != "" && !service.Usable(r.Port) {
 			if own, err := p.config.Table.Lookup(ctx, slot); err == nil {

@@ -30,7 +30,8 @@ type permitKey struct {
 	udp     bool
 }
 
-// permit is what such connections share, so that a routing update costs the same however many there are.
+// permit is shared by all connections with the same permitKey. So the cost of a routing update doesn't depend on the
+// number of connections.
 type permit struct {
 	revoked context.Context
 	revoke  context.CancelFunc
@@ -49,9 +50,9 @@ func (p *Proxy) Caller(address netip.Addr) (_ api.SlotName, known bool) {
 	return api.ParseSlotName((*callers)[address])
 }
 
-// Apparent returns the address that a "from" setting judges, for a peer that has dialed the given address. Containers
-// on other nodes show with the address of their machine, so those on this node do too. They can't pick another one of
-// its addresses, such as that in a VPN.
+// Apparent returns the address to check against a "from" setting, for a peer that has dialed the given address. A
+// container on another node appears with its machine's address, so a container on this node does too. The container
+// can't choose another of the machine's addresses, such as a VPN address.
 func (p *Proxy) Apparent(peer, dialed netip.Addr) netip.Addr {
 	if _, own := p.Caller(peer); own && p.config.CallsFrom != nil {
 		return cmp.Or(p.config.CallsFrom(dialed), peer)

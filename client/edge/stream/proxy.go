@@ -40,8 +40,9 @@ type Config struct {
 	Logger hclog.Logger
 	// Hides reports whether a service doesn't exist for a container. It is optional.
 	Hides func(netip.Addr, *model.Service) bool
-	// CallsFrom returns the address from which the machine would call one of its own, if that were on another
-	// machine. It returns the zero value for networks that it doesn't share with the other nodes. It is optional.
+	// CallsFrom takes one of this machine's addresses. It returns the source address that the machine would use if the
+	// dialed address were on another machine. It returns the zero value for networks that the machine doesn't share
+	// with the other nodes. It is optional.
 	CallsFrom func(dialed netip.Addr) netip.Addr
 }
 
@@ -72,13 +73,14 @@ type Proxy struct {
 func New(c Config) *Proxy {
 	n := connectionLimit(sysmem.Limit())
 	flows := min(n/2, flowLimit())
+	affordableFlows := int(c.Budget.Limit() / 6 / flowBytes) // Exposed flows may hold a sixth of the budget.
 	p := &Proxy{
 		config:      c,
 		permits:     map[permitKey]*permit{},
 		buffers:     sync.Pool{New: func() any { return new(buffer) }},
 		internalTCP: newInternalLimit(n, c),
 		internalUDP: newFlowTable(flows, c),
-		exposedUDP:  newFlowTable(min(flows, int(c.Budget.Limit()/6/flowBytes)), c),
+		exposedUDP:  newFlowTable(min(flows, affordableFlows), c),
 	}
 	p.aborted, p.abort = context.WithCancel(context.Background())
 	return p

@@ -40,8 +40,11 @@ func (r *reader) try(fd uintptr) (done bool) {
 	if r.buffer == nil {
 		r.buffer = r.pool.Get().(*buffer)
 	}
-	for r.err = unix.EINTR; r.err == unix.EINTR; {
+	for {
 		r.n, r.err = unix.Read(int(fd), r.buffer[:])
+		if r.err != unix.EINTR {
+			break
+		}
 	}
 	if r.err == unix.EAGAIN {
 		r.release()
@@ -88,9 +91,10 @@ func parseLocalAddress(control []byte) netip.Addr {
 	if len(control) < unix.SizeofCmsghdr {
 		return netip.Addr{}
 	}
-	switch _, data, _, _ := unix.ParseOneSocketControlMessage(control); len(data) {
+	_, data, _, _ := unix.ParseOneSocketControlMessage(control)
+	switch len(data) {
 	case unix.SizeofInet4Pktinfo:
-		return netip.AddrFrom4([4]byte(data[8:]))
+		return netip.AddrFrom4([4]byte(data[8:])) // Inet4Pktinfo.Addr
 	case unix.SizeofInet6Pktinfo:
 		return netip.AddrFrom16([16]byte(data))
 	}

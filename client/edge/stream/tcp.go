@@ -155,7 +155,8 @@ func (c *connection) relay(dst, src *net.TCPConn) {
 func (c *connection) copy(dst, src *net.TCPConn) error {
 	r := c.proxy.newReader(src)
 	defer r.release()
-	for inspect := c.untrusted && src == c.client; ; inspect = false {
+	inspect := c.untrusted && src == c.client
+	for {
 		data, err := r.next()
 		if err != nil || len(data) == 0 {
 			return err
@@ -163,6 +164,7 @@ func (c *connection) copy(dst, src *net.TCPConn) error {
 		if inspect && isProxyHeader(data) {
 			return errForgedHeader
 		}
+		inspect = false // A header can only be at the start.
 		c.charge(len(buffer{}))
 		_, err = dst.Write(data)
 		if err == nil && len(data) == len(buffer{}) {

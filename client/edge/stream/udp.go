@@ -77,7 +77,10 @@ func (u *udpProxy) serve() {
 		}
 		if err != nil {
 			time.Sleep(errorPause)
-		} else if f := u.flowFor(ctx, flowKey{client, parseLocalAddress(control[:controlSize])}); f != nil {
+			continue
+		}
+		key := flowKey{client, parseLocalAddress(control[:controlSize])}
+		if f := u.flowFor(ctx, key); f != nil {
 			u.send(f, data[:n])
 		}
 	}
@@ -124,7 +127,8 @@ func (u *udpProxy) flowFor(ctx context.Context, key flowKey) *flow {
 // ownerOf charges a flow to its caller's namespace, or for an exposed port, to the service's.
 func (u *udpProxy) ownerOf(key flowKey, t target) flowOwner {
 	if !t.caller.IsValid() {
-		return flowOwner{api.ServiceNamespace(t.service), budget.Network(plain(key.client.Addr()))}
+		client := plain(key.client.Addr())
+		return flowOwner{namespace: api.ServiceNamespace(t.service), client: budget.Network(client)}
 	}
 	owner := flowOwner{client: t.caller} // The node's own programs have no namespace.
 	if callers := u.callers.Load(); callers != nil && (*callers)[t.caller] != "" {

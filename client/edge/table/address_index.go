@@ -16,8 +16,8 @@ func (t *Table) Name(address netip.Addr) string {
 	return address.String()
 }
 
-// indexAddresses updates byAddress. An address stays with the same one of its names, because that name has the
-// connection counts, and UDP flows start over when their name changes.
+// indexAddresses updates byAddress. An address can have several names, and keeps the one that it has in the index. That
+// name holds the connection counts, and UDP flows restart if their name changes.
 func (t *Table) indexAddresses() {
 	maps.DeleteFunc(t.byAddress, func(address netip.Addr, s *Service) bool { return s.Spec().Address != address })
 	for _, s := range t.services {

@@ -35,7 +35,7 @@ func (b *Backend) Dial(ctx context.Context) (*net.TCPConn, error) {
 		}
 		return nil, err
 	}
-	// Options slow the kernel down, and the connection can't change its recipient.
+	// Remove the options, because they slow the kernel down. An established connection can't change its recipient.
 	if raw, err := conn.(*net.TCPConn).SyscallConn(); err == nil && options != "" {
 		_ = setIPOptions(raw, "")
 	}

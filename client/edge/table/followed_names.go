@@ -102,12 +102,18 @@ func (t *Table) evict() bool {
 		}
 		return 1 + len(t.services) - counts[s.namespace()]
 	}
+	evictsBefore := func(a, b *Service) bool {
+		if rank(a) != rank(b) {
+			return rank(a) < rank(b)
+		}
+		return a.usedAt.Load() < b.usedAt.Load()
+	}
 	var victim *Service
 	for name, s := range t.services {
 		if t.routed[name] || s.active.Load() > 0 {
 			continue
 		}
-		if victim == nil || cmp.Or(rank(s)-rank(victim), cmp.Compare(s.usedAt.Load(), victim.usedAt.Load())) < 0 {
+		if victim == nil || evictsBefore(s, victim) {
 			victim = s
 		}
 	}
@@ -159,7 +165,10 @@ func (t *Table) dropUnused(now time.Time) {
 		}
 	}
 	// A service whose route was deleted now counts toward the limit.
-	for len(t.services)-len(t.routed) > rpc.MaxFollowedNames && t.evict() {
+	for len(t.services)-len(t.routed) > rpc.MaxFollowedNames {
+		if !t.evict() {
+			break
+		}
 	}
 }
 

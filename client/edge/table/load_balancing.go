@@ -19,7 +19,7 @@ const (
 	// retryPause is how long Pick waits for a new instance before it falls back to an instance that was already tried.
 	retryPause = 250 * time.Millisecond
 	// datacenterMargin is how many more requests an instance must have in flight before one in another datacenter takes
-	// over. That way is slow and may cost money, so light traffic stays nearby.
+	// over. Traffic between datacenters is slow and may cost money, so light traffic stays nearby.
 	datacenterMargin = 8
 )
 
@@ -77,7 +77,9 @@ func (s *Service) choose(r *Request) *Backend {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	within := func(reach model.Distance) *Backend {
-		return lessBusy(bestRanked(make([]*Backend, 0, 32), s.backends[r.Port], r, wantCanary, reach, now), now)
+		const maxCandidates = 32
+		candidates := bestRanked(make([]*Backend, 0, maxCandidates), s.backends[r.Port], r, wantCanary, reach, now)
+		return lessBusy(candidates, now)
 	}
 	reach := model.SameDatacenter
 	if r.Local {

@@ -34,6 +34,6 @@ func (b *Backend) handleShortage(kind shortage.Kind) {
 	b.service.shortages.Record(kind)
 	const setting, kernelDefault = "/proc/sys/net/ipv4/tcp_tw_reuse", "2\n"
 	if value, _ := os.ReadFile(setting); kind == shortage.Ports && string(value) == kernelDefault {
-		_ = os.WriteFile(setting, []byte("1"), 0) // Without root, the report has to do.
+		_ = os.WriteFile(setting, []byte("1"), 0) // This fails without root. The shortage is still reported.
 	}
 }

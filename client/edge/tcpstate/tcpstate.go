@@ -1,6 +1,6 @@
 // Package tcpstate asks the kernel about the other end of a TCP connection. A machine that has lost power stops
-// acknowledging packets, while that of a slow program goes on. TCP_USER_TIMEOUT can't tell them apart: it also ends a
-// connection whose reader keeps the window full.
+// acknowledging packets. The machine of a slow program still acknowledges them. TCP_USER_TIMEOUT can't tell the two
+// apart: it also ends a connection whose reader keeps the window full.
 package tcpstate
 
 import (

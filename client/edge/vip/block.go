@@ -66,11 +66,12 @@ func (b *Block) Link(address netip.Addr) string {
 
 func (b *Block) links() string { return fmt.Sprintf("%s%d-*", linkPrefix, b.index()) }
 
-// ownTraffic returns the rules that match what the block's containers and sandboxes send, and foreign matches the rest.
+// ownTraffic returns the rules that match what the block's containers and sandboxes send.
 func (b *Block) ownTraffic() []rule {
 	return []rule{rule{}.inInterface(b.Bridge()), rule{}.inInterface(b.links()), rule{}.inInterface(b.jobBridges())}
 }
 
+// foreign matches the packets that ownTraffic doesn't.
 func (b *Block) foreign() rule {
 	return rule{}.inInterface(b.Bridge()).negated().inInterface(b.links()).negated().
 		inInterface(b.jobBridges()).negated()

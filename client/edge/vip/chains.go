@@ -276,8 +276,9 @@ func (b *Block) transitRules(r Redirect) []rule {
 	)
 }
 
-// bridgeRules do for sandboxes and IPv6 what Docker's isolation does otherwise. Its networks can have any name, so
-// every bridge is closed unless it has a port that is no veth pair, such as a network card.
+// bridgeRules keep sandboxes and IPv6 traffic out of other containers' networks. Docker's own isolation doesn't cover
+// them. Docker's bridges can have any name, so every bridge is closed unless it has a port that is not a veth pair,
+// such as a network card.
 func bridgeRules() []rule {
 	const kind = 27 // NFT_META_OIFKIND
 	closed := rule{}.equals(meta(kind), interfaceName("bridge")...)

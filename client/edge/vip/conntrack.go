@@ -65,7 +65,8 @@ func (c *Conntrack) TCPDestination(conn *net.TCPConn) (netip.AddrPort, error) {
 	if err := errors.Join(closed, err); err != nil {
 		return netip.AddrPort{}, err
 	}
-	return addrPort(option.Multiaddr[4:8], option.Multiaddr[2:4]), nil
+	ip, port := option.Multiaddr[4:8], option.Multiaddr[2:4] // sin_addr and sin_port
+	return addrPort(ip, port), nil
 }
 
 // UDPDestination returns the original destination of a datagram, given the client's address and the local address at
@@ -149,8 +150,9 @@ func leavesStaleFlows(before, after []driver.Member) bool {
 		slices.ContainsFunc(before, func(m driver.Member) bool { return m.Sandbox && !stays[m.Address] })
 }
 
-// missesSandbox matches the UDP flows that the next owner of an address would inherit, and those for a sandbox's port
-// that lead elsewhere. That includes the machine's own calls to that port number, whose next packet restores the entry.
+// missesSandbox returns a test for two kinds of stale UDP flow. The first kind uses a free address, whose next owner
+// would inherit the flow. The second kind is for a sandbox's port, but leads elsewhere. The second kind includes the
+// machine's own calls to that port number. Their next packet restores the entry.
 func (b *Block) missesSandbox() func(original tuple, socket netip.AddrPort) bool {
 	targets, used := udpTargets(b.members), addressesOf(b.members)
 	used[b.DNS()] = true
@@ -234,7 +236,11 @@ func parseTuple(entry netlink.Message, direction uint16) tuple {
 
 // attribute returns the first attribute that has one of the given types, or nil.
 func attribute(attributes []byte, types ...uint16) []byte {
-	for d, err := netlink.NewAttributeDecoder(attributes); err == nil && d.Next(); {
+	d, err := netlink.NewAttributeDecoder(attributes)
+	if err != nil {
+		return nil
+	}
+	for d.Next() {
 		if slices.Contains(types, d.Type()) {
 			return d.Bytes()
 		}

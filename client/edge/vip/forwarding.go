@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// Sandboxes need the machine to forward packets. Docker turns that on for everything. Without Docker, Cube turns it on
-// for each interface, and drops what isn't its own. So the machine doesn't become a router, and Cube steps back as soon
-// as another program sets net.ipv4.ip_forward.
+// Sandboxes need the machine to forward packets. Docker turns forwarding on for the whole machine. Without Docker, Cube
+// turns it on for each interface, and drops the packets that aren't its own. So the machine doesn't become a router.
+// Cube stops dropping them as soon as another program sets net.ipv4.ip_forward.
 const (
 	interfaceSettings = "/proc/sys/net/ipv4/conf/"
 	// forwardingForCube tells later processes who has turned forwarding on. The kernel takes any number but 0 as on.
@@ -39,7 +39,8 @@ func Forwards() bool {
 	return on("all") || slices.ContainsFunc(machineInterfaces(), on)
 }
 
-// endForwarding undoes EnsureForwarding. Any other client on the machine that needs it calls that again.
+// endForwarding undoes EnsureForwarding. If another client on the machine still needs forwarding, it calls
+// EnsureForwarding again.
 func endForwarding() (err error) {
 	for _, name := range machineInterfaces() {
 		if forwardingOf(name) == forwardingForCube {

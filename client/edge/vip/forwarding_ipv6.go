@@ -39,7 +39,7 @@ func EnsureIPv6Forwarding() error {
 			continue
 		}
 		hosts = append(hosts, name)
-		// The switch deletes the advertised routes of every interface that doesn't have 2.
+		// Turning forwarding on deletes the advertised routes of every interface whose accept_ra isn't 2.
 		if name != "default" && netns.IPv6Setting(name, "accept_ra") == "1" {
 			set(name, "accept_ra", "2")
 		}

@@ -41,14 +41,17 @@ func openIPTables(ctx context.Context, program, chain string) error {
 		return nil // The machine doesn't have this kind of firewall.
 	}
 	rules := strings.Split(strings.TrimSpace(string(out)), "\n") // The first line has the policy.
-	if string(out) == "-P "+chain+" ACCEPT\n" || bytes.Contains(out, []byte(iptablesMark())) {
+	acceptsEverything := string(out) == "-P "+chain+" ACCEPT\n"
+	if acceptsEverything || bytes.Contains(out, []byte(iptablesMark())) {
 		return nil
 	}
 	position := 1
 	// The operator's rules for containers, as in DOCKER-USER, stay ahead of ours. Only a catch-all rule comes after.
-	last := regexp.MustCompile(`^-A FORWARD -j (DROP|REJECT|LOG|ufw6?-after-logging-forward)`)
-	for chain == "FORWARD" && position < len(rules) && !last.MatchString(rules[position]) {
-		position++
+	catchAll := regexp.MustCompile(`^-A FORWARD -j (DROP|REJECT|LOG|ufw6?-after-logging-forward)`)
+	if chain == "FORWARD" {
+		for position < len(rules) && !catchAll.MatchString(rules[position]) {
+			position++
+		}
 	}
 	for _, rule := range iptablesRules(chain) {
 		insert := append([]string{"-w", "-I", chain, fmt.Sprint(position)}, rule...)

@@ -29,12 +29,14 @@ func IPv4(addr netip.Addr) netip.Addr {
 // IPv6Prefix is like IPv6, for a network.
 func IPv6Prefix(p netip.Prefix) netip.Prefix { return netip.PrefixFrom(IPv6(p.Addr()), 96+p.Bits()) }
 
-// HasIPv6 reports whether the engine gives all of the block's containers IPv6 addresses. Those from package netns are
-// only a way out, and come and go. It is called every second, so it lists nothing.
+// HasIPv6 reports whether the engine gives all of the block's containers IPv6 addresses. The addresses that package
+// netns adds don't count: they only serve outbound traffic, and may disappear. HasIPv6 is called every second, so it
+// looks up one route instead of listing all.
 func (b *Block) HasIPv6() bool {
-	// No sandbox has the last address, and so no route of its own.
-	routes, unreachable := netlink.RouteGet(IPv6(api.AddressAt(b.Prefix(), api.PrefixSize(b.Prefix())-1)).AsSlice())
-	if unreachable != nil || len(routes) == 0 {
+	// Look up the last address. No sandbox has that address, so a sandbox's route can't hide the bridge's.
+	last := api.AddressAt(b.Prefix(), api.PrefixSize(b.Prefix())-1)
+	routes, err := netlink.RouteGet(IPv6(last).AsSlice())
+	if err != nil || len(routes) == 0 {
 		return false
 	}
 	if routes[0].Priority == netns.BridgeRouteMetric { // The route is from package netns.

@@ -98,7 +98,8 @@ func CheckUnused(within netip.Prefix) error {
 		if device == "lo" || device == "*" || strings.HasPrefix(device, interfacePrefix) {
 			continue
 		}
-		to := netip.PrefixFrom(netip.AddrFrom4([4]byte(native(destination))), bits.OnesCount32(mask))
+		first := netip.AddrFrom4([4]byte(native(destination)))
+		to := netip.PrefixFrom(first, bits.OnesCount32(mask))
 		if !to.Overlaps(within) {
 			continue
 		}

@@ -62,8 +62,8 @@ func (b *Block) Install(r Redirect, members []driver.Member) error {
 	return nil
 }
 
-// Renew replaces the tables once in a while. That notices new bridges, and gives the protected table a new name: a rule
-// set that somebody has saved includes that table, and can't be loaded for as long as it exists.
+// Renew replaces the tables once in a while, for two reasons. The new rules cover any new bridges. And the protected
+// table gets a new name: a saved rule set includes that table, and can't be loaded while a table of that name exists.
 func (b *Block) Renew(r Redirect, members []driver.Member) error {
 	if time.Since(b.createdAt) < renewInterval {
 		return nil
@@ -84,13 +84,15 @@ func (b *Block) replaceTables(r Redirect, members []driver.Member) error {
 	chains := b.chains(r)
 	err := b.createTables(chains, r, members)
 	if errors.Is(err, unix.EOPNOTSUPP) { // Before Linux 5.11, a packet that hasn't been routed can only be dropped.
-		for i := range chains[0].rules {
-			chains[0].rules[i] = rule{}.drop()
+		answerRules := chains[0].rules // answerChain comes first
+		for i := range answerRules {
+			answerRules[i] = rule{}.drop()
 		}
 		err = b.createTables(chains, r, members)
 	}
 	if errors.Is(err, unix.EOPNOTSUPP) { // Before Linux 5.1, rules can't tell a bridge. There are no sandboxes either.
-		chains[slices.IndexFunc(chains, func(c chain) bool { return c.Name == bridgesChain })].rules = nil
+		i := slices.IndexFunc(chains, func(c chain) bool { return c.Name == bridgesChain })
+		chains[i].rules = nil
 		err = b.createTables(chains, r, members)
 	}
 	if err != nil {
@@ -140,22 +142,25 @@ func (b *Block) createTables(chains []chain, r Redirect, members []driver.Member
 }
 
 // protect creates a table that only its socket can change, and that a firewall's reload skips. It returns nil before
-// Linux 5.12. The table ends with the socket, so it is only a copy. One table could do both since Linux 6.9, which most
-// machines lack.
+// Linux 5.12. The kernel deletes this table when the socket closes, so it is only a copy of the block's table. Since
+// Linux 6.9, one table can be both protected and persistent, but most machines have an older kernel.
 func protect(socket *netlink.Conn, name string) *nftables.Table {
 	const owned = 2 // NFT_TABLE_F_OWNER; package nftables sends no flags
 	batch := func(kind netlink.HeaderType) netlink.Message {
 		return netlink.Message{Header: netlink.Header{Type: kind, Flags: netlink.Request},
 			Data: []byte{unix.AF_UNSPEC, unix.NFNETLINK_V0, 0, unix.NFNL_SUBSYS_NFTABLES}}
 	}
-	_, err := socket.SendMessages([]netlink.Message{batch(unix.NFNL_MSG_BATCH_BEGIN), {
+	newTable := netlink.Message{
 		Header: netlink.Header{Type: unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_NEWTABLE,
 			Flags: netlink.Request | netlink.Acknowledge | netlink.Create | netlink.Excl},
 		Data: encode(nfgenmsg(unix.NFPROTO_INET), func(e *netlink.AttributeEncoder) {
 			e.ByteOrder = binary.BigEndian
 			e.String(unix.NFTA_TABLE_NAME, name)
 			e.Uint32(unix.NFTA_TABLE_FLAGS, owned)
-		})}, batch(unix.NFNL_MSG_BATCH_END)})
+		}),
+	}
+	transaction := []netlink.Message{batch(unix.NFNL_MSG_BATCH_BEGIN), newTable, batch(unix.NFNL_MSG_BATCH_END)}
+	_, err := socket.SendMessages(transaction)
 	if err == nil {
 		_, err = socket.Receive()
 	}
@@ -199,7 +204,8 @@ func (b *Block) commit(r Redirect, members []driver.Member) error {
 }
 
 func stamp(r Redirect, members []driver.Member) []byte {
-	return comment(fmt.Sprintf("%.8x", sha256.Sum256(fmt.Append(nil, r, members))))
+	sum := sha256.Sum256(fmt.Append(nil, r, members))
+	return comment(fmt.Sprintf("%.8x", sum))
 }
 
 func comment(text string) []byte { return userdata.AppendString(nil, userdata.TypeComment, text) }

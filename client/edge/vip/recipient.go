@@ -55,8 +55,9 @@ func checkRecipient() rule {
 		equals(ipHeader(20, 4), recipientHeader()...).and(&expr.Verdict{Kind: expr.VerdictJump, Chain: recipientChain})
 }
 
-// recipientRules keep the name in the packet's priority for a moment. With raw bytes in a key, nft couldn't load a
-// saved rule set, and the machine would boot without its firewall.
+// recipientRules copy the recipient's ID into the packet's priority, look it up, and then clear the priority. The
+// lookup can't use the header's raw bytes as its key. nft couldn't load a saved rule set with such a key, and the
+// machine would boot without its firewall.
 func recipientRules() []rule {
 	ports, recipients := recipientSets(nil)
 	setPriority := &expr.Meta{Key: expr.MetaKeyPRIORITY, SourceRegister: true, Register: 1}

@@ -32,7 +32,8 @@ func refusalSets() []*set { return []*set{ip4.refusals(), ip6.refusals()} }
 func (b *Block) TakeRefusals() (list []Refusal, err error) {
 	for _, table := range b.tables() {
 		more, failure := takeRefusals(cmp.Or(b.updates, &nftables.Conn{}), table)
-		list, err = append(list, more...), cmp.Or(err, failure)
+		list = append(list, more...)
+		err = cmp.Or(err, failure)
 	}
 	return list, err
 }
@@ -44,13 +45,16 @@ func takeRefusals(conn *nftables.Conn, table *nftables.Table) (list []Refusal, e
 		if err != nil {
 			return nil, fmt.Errorf("failed to read nftables set %s: %w", refused.Name, err)
 		}
-		toAt, protocolAt := s.key[0].kind.Bytes, s.key[0].kind.Bytes+s.key[1].kind.Bytes
+		// These are the offsets of the fields that follow the source address in a key.
+		toAt := s.key[0].kind.Bytes
+		protocolAt := toAt + s.key[1].kind.Bytes
+		portAt := protocolAt + 4 // The protocol is padded to four bytes.
 		for _, e := range elements {
 			if len(e.Key) != int(refused.KeyType.Bytes) || e.Counter == nil {
 				continue
 			}
 			from, _ := netip.AddrFromSlice(e.Key[:toAt])
-			list = append(list, Refusal{From: from, To: addrPort(e.Key[toAt:protocolAt], e.Key[protocolAt+4:]),
+			list = append(list, Refusal{From: from, To: addrPort(e.Key[toAt:protocolAt], e.Key[portAt:]),
 				UDP: e.Key[protocolAt] == unix.IPPROTO_UDP, Count: e.Counter.Packets})
 		}
 		if len(elements) > 0 {

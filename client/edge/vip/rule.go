@@ -101,8 +101,9 @@ func (r rule) state(bit uint32) rule {
 	return r.hasBit(&expr.Ct{Key: expr.CtKeySTATE, Register: 1}, bit)
 }
 
-// natReply matches the replies of connections with a rewritten address. Only their direction can be trusted: the kernel
-// takes whoever speaks first for the caller, if a connection was made while the rules were missing.
+// natReply matches the replies of connections with a rewritten address. The direction of other connections can't be
+// trusted. If a connection was made while the rules were missing, the kernel assumes that whoever sends the next packet
+// is the caller.
 func (r rule) natReply() rule {
 	const anyNAT = 3 << 4 // IPS_NAT_MASK
 	return r.reply().hasBit(&expr.Ct{Key: expr.CtKeySTATUS, Register: 1}, anyNAT)

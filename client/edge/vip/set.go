@@ -98,7 +98,9 @@ func (s *set) put(key, value []byte) {
 
 func concat(fields ...[]byte) (joined []byte) {
 	for _, f := range fields {
-		joined = append(append(joined, f...), make([]byte, -len(f)&3)...)
+		padding := (4 - len(f)%4) % 4 // up to a multiple of four bytes
+		joined = append(joined, f...)
+		joined = append(joined, make([]byte, padding)...)
 	}
 	return joined
 }

@@ -41,7 +41,9 @@ func (index *routeIndex) attachLogs(routes []*route, earlier map[site]*accessLog
 		r.log = index.logs[key]
 	}
 	for key, log := range index.logs {
-		log.resize(min(api.MaxAccessLog, room/len(sites)/sites[api.RootNamespaceOf(key.job)]))
+		perNamespace := room / len(sites)
+		perSite := perNamespace / sites[api.RootNamespaceOf(key.job)]
+		log.resize(min(api.MaxAccessLog, perSite))
 	}
 }
 
@@ -82,7 +84,7 @@ func (p *Proxy) AccessLog(q *rpc.AccessLogQuery) []api.LoggedRequest {
 
 // startLogging watches the response. The returned function adds the request to the route's log.
 func (x *exchange) startLogging(host string) (finish func()) {
-	// ReverseProxy writes this status to the hijacked connection, and all others through the ResponseWriter.
+	// Status 101 is the default, because it goes straight to the hijacked connection. All others pass WriteHeader.
 	w := &loggedResponse{ResponseWriter: x.w, request: x.in, status: http.StatusSwitchingProtocols}
 	x.w = w
 	log, began := x.route.log, time.Now()

@@ -92,7 +92,7 @@ func (x *exchange) checkPassword(secret string, client netip.Addr) int {
 		if verifier.Accepts(password) {
 			wrong = 0
 		}
-		// The right password has to wait too. Otherwise, the answers would still tell it from the wrong ones.
+		// The limit also applies to the right password. Otherwise, an attacker could keep guessing beyond the limit.
 		guesses := rateLimit{"secret " + secret, guessesPerMinute, time.Minute}
 		if wait := x.proxy.rates.take(guesses, client, wrong); wait > 0 {
 			return x.retryAfter(wait)
@@ -138,7 +138,8 @@ func (b *rateBuckets) take(limit rateLimit, client netip.Addr, n int) time.Durat
 	if b.buckets == nil {
 		b.buckets, _ = simplelru.NewLRU[rateKey, *rate.Limiter](b.limit, nil) // The size is positive.
 	}
-	key, interval := rateKey{limit, budget.Network(client)}, limit.per/time.Duration(limit.requests)
+	key := rateKey{limit, budget.Network(client)}
+	interval := limit.per / time.Duration(limit.requests)
 	bucket, ok := b.buckets.Get(key)
 	if !ok {
 		bucket = rate.NewLimiter(rate.Every(interval), limit.requests)

@@ -22,8 +22,9 @@ import (
 
 const http2Preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 
-// clientConn is a visitor's connection. It ends TLS itself, and so sees each byte before net/http does. That is the
-// only place where a request can be charged before it has expanded, and also if no handler ever gets it.
+// clientConn is a visitor's connection. It terminates TLS itself, so it sees each byte before net/http does. Only here
+// can a request be charged to the budget before net/http expands it in memory. This also covers requests that never
+// reach a handler.
 type clientConn struct {
 	net.Conn                // decrypted
 	socket        net.Conn  // the same, or what is below TLS
@@ -46,7 +47,7 @@ type clientConn struct {
 
 	mu       sync.Mutex // guards the fields below
 	head     int64      // charged for the head of the current HTTP/1 request
-	lastRead int64      // what the latest read may have brought of the next one
+	lastRead int64      // the cost of the latest read, which may include the start of the next request
 	hasHead  bool       // the head is complete
 	serving  int        // requests that wait for an instance or a gateway
 
@@ -141,7 +142,7 @@ func (c *clientConn) findPreface(data []byte) {
 	}
 }
 
-// chargeHead charges what net/http makes of data, if that is a part of an HTTP/1 request's head.
+// chargeHead charges the memory that net/http needs to parse data, if data is a part of an HTTP/1 request's head.
 func (c *clientConn) chargeHead(data []byte) {
 	const readAhead = 4 << 10 // Larger reads are for a body, and bypass net/http's buffer.
 	if len(data) == 0 {

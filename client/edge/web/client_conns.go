@@ -25,7 +25,8 @@ type clientConns struct {
 
 // add registers a connection of a clientListener, before anything is read from it.
 func (cs *clientConns) add(ctx context.Context, conn net.Conn) context.Context {
-	c, peer := conn.(*clientConn), parseForwarded(conn.RemoteAddr().String()).Unmap().WithZone("")
+	c := conn.(*clientConn)
+	peer := parseForwarded(conn.RemoteAddr().String()).Unmap().WithZone("")
 	c.log = cs.log
 	c.keepAlive = keepAlive
 	if cs.trusts(peer) {
@@ -43,7 +44,7 @@ func (cs *clientConns) add(ctx context.Context, conn net.Conn) context.Context {
 
 // closeIfIdle closes a connection that has been idle for too long, or else checks again when that could be the case.
 //
-// http.Server.IdleTimeout doesn't serve. It is the same for all clients, and its timer keeps each HTTP/2 connection
+// http.Server.IdleTimeout is unsuitable. It is the same for all clients, and its timer keeps each HTTP/2 connection
 // that ends with open streams in memory until it fires.
 func (cs *clientConns) closeIfIdle(c *clientConn) {
 	cs.mu.Lock()

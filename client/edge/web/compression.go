@@ -14,7 +14,7 @@ import (
 
 const minCompressed = 1024 // smaller bodies fit into a packet anyway
 
-// compress makes the response use gzip if that is allowed and worthwhile. The library's own middleware doesn't serve,
+// compress makes the response use gzip if that is allowed and worthwhile. The library's own middleware is unsuitable,
 // because it holds back the headers of a stream, and has no limit on its memory.
 func (x *exchange) compress(res *http.Response) {
 	if res.StatusCode == http.StatusNotModified { // A cache looks for the tag that it has sent.
@@ -33,7 +33,7 @@ func (x *exchange) compress(res *http.Response) {
 	if x.in.Method == http.MethodHead || !acceptsGzip(x.in.Header) {
 		return
 	}
-	if !x.client.account.HasPlenty() { // Nobody should lose a connection for this.
+	if !x.client.account.HasPlenty() { // A compressor's memory must not cause connections to be shed.
 		return
 	}
 	x.charge.add(compressBytes)
@@ -91,14 +91,18 @@ func compressible(res *http.Response) bool {
 	if media == "text/event-stream" || strings.HasPrefix(media, "application/grpc") {
 		return false // These stay open for hours.
 	}
-	return strings.HasPrefix(media, "text/") || slices.ContainsFunc([]string{"json", "xml", "javascript", "wasm"},
-		func(suffix string) bool { return strings.HasSuffix(media, suffix) })
+	if strings.HasPrefix(media, "text/") {
+		return true
+	}
+	suffixes := []string{"json", "xml", "javascript", "wasm"}
+	return slices.ContainsFunc(suffixes, func(suffix string) bool { return strings.HasSuffix(media, suffix) })
 }
 
 func acceptsGzip(h http.Header) bool {
-	for entry := range strings.SplitSeq(strings.ToLower(strings.Join(h["Accept-Encoding"], ",")), ",") {
+	encodings := strings.ToLower(strings.Join(h["Accept-Encoding"], ","))
+	for entry := range strings.SplitSeq(encodings, ",") {
 		if name, weight, weighted := strings.Cut(entry, ";"); strings.TrimSpace(name) == "gzip" {
-			return !weighted || strings.ContainsAny(weight, "123456789")
+			return !weighted || strings.ContainsAny(weight, "123456789") // A weight of 0 refuses gzip.
 		}
 	}
 	return false

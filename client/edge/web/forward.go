@@ -88,7 +88,7 @@ func (x *exchange) rewriteResponse(res *http.Response) error {
 		if body, ok := res.Body.(*switchedBody); ok {
 			return x.startTunnel(res, body)
 		}
-		x.charge.add(3 * copyBufferSize) // ReverseProxy relays the web UI's few.
+		x.charge.add(3 * copyBufferSize) // Only the web UI's WebSockets get here. ReverseProxy relays them.
 		return nil
 	}
 	x.charge.add(copyBufferSize)

@@ -31,7 +31,7 @@ func (x *exchange) setForwardingHeaders(h http.Header) {
 	client, _, _ := strings.Cut(chain, ",")
 	values := []string{chain, client, scheme, host, via}
 	for i, name := range [...]string{"X-Forwarded-For", "X-Real-Ip", "X-Forwarded-Proto", "X-Forwarded-Host", "Via"} {
-		h[name] = values[i : i+1 : i+1]
+		h[name] = values[i : i+1 : i+1] // One array serves all headers, which saves allocations.
 	}
 }
 

@@ -22,9 +22,12 @@ const (
 
 var errBadFrame = errors.New("invalid HTTP/2 frame")
 
-// frameMeter follows the frames of an HTTP/2 connection, and charges what net/http keeps for them. A handler can't do
-// that: 25 bytes expand to a request with 64 KiB of headers before it runs, net/http answers some requests without it,
-// and it has returned long before a client that doesn't read lets the response end.
+// frameMeter follows the frames of an HTTP/2 connection, and charges the memory that net/http keeps for them.
+// A handler can't do that, for three reasons:
+//
+//   - 25 bytes can expand to a request with 64 KiB of headers before the handler runs.
+//   - net/http answers some requests without calling the handler.
+//   - If a client doesn't read, the response stays in memory long after the handler has returned.
 //
 // net/http gets the same bytes, and decides what they mean. The meter is safe for concurrent use.
 type frameMeter struct {
@@ -35,12 +38,12 @@ type frameMeter struct {
 	in, out frameScanner
 
 	decoder      *hpack.Decoder
-	block        headerBlock // that is arriving
+	block        headerBlock // the block that is arriving
 	largestBlock int64       // encoded; the decoders' buffers keep their size
 
-	streams     map[uint32]int64 // the cost of each open one
-	highest     uint32           // of all so far
-	streamsCost int64            // of those, and of the ones that linger
+	streams     map[uint32]int64 // the cost of each open stream
+	highest     uint32           // the highest stream ID so far
+	streamsCost int64            // the total for open streams and those within lingerAfterReset
 	body        int64            // bytes that no handler has read
 
 	writing     bool
@@ -151,7 +154,9 @@ func (m *frameMeter) endWrite(data []byte) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.writing = false
-	m.replies = max(0, m.replies-int64(len(data)/pingFrameBytes+1)) // net/http sends replies first.
+	// net/http sends queued replies before other frames. Assume that each has the size of a PING frame.
+	sentReplies := int64(len(data)/pingFrameBytes + 1)
+	m.replies = max(0, m.replies-sentReplies)
 	for f, rest := m.out.next(data); f != nil; f, rest = m.out.next(rest) {
 		canEnd := f.kind == frameData || f.kind == frameHeaders
 		switch {
@@ -190,7 +195,8 @@ func (m *frameMeter) readBody(n int) {
 
 // charge brings the account up to date. m.mu must be held.
 func (m *frameMeter) charge() {
-	const decoderCopies, replyBytes = 4, 100 // Both decoders have a buffer that doubles.
+	const decoderCopies = 4 // The meter and net/http each have a decoder, whose buffer grows by doubling.
+	const replyBytes = 100
 	if m.streamsCost == 0 {
 		m.body = 0 // net/http has dropped what nobody read.
 	}

@@ -59,7 +59,7 @@ func goAway(lastStream uint32) []byte {
 	return append(data, 0, 0, 0, 0)
 }
 
-// frameScanner finds the frames in bytes that pass by. http2.Framer doesn't serve, because it pulls its input, and
+// frameScanner finds the frames in bytes that pass by. http2.Framer is unsuitable, because it pulls its input, and
 // would need a goroutine and a copy of all data.
 type frameScanner struct {
 	keepHeaders bool // This needs no limit, because net/http reads none of a frame that is too large.
@@ -79,9 +79,15 @@ func (s *frameScanner) next(data []byte) (_ *frame, rest []byte) {
 		}
 		s.header = append(s.header, data[:missing]...)
 		data = data[missing:]
-		s.remaining = int(binary.BigEndian.Uint32(s.header) >> 8)
-		s.current = frame{kind: s.header[3], flags: s.header[4], length: s.remaining,
-			stream: binary.BigEndian.Uint32(s.header[5:]) &^ (1 << 31), payload: s.current.payload[:0]}
+		s.remaining = int(binary.BigEndian.Uint32(s.header) >> 8) // The length has 24 bits.
+		const reservedBit = 1 << 31
+		s.current = frame{
+			kind:    s.header[3],
+			flags:   s.header[4],
+			length:  s.remaining,
+			stream:  binary.BigEndian.Uint32(s.header[5:]) &^ reservedBit,
+			payload: s.current.payload[:0],
+		}
 	}
 	n := min(s.remaining, len(data))
 	hasFields := s.current.kind == frameHeaders || s.current.kind == frameContinuation

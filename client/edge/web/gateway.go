@@ -57,7 +57,7 @@ func (x *exchange) askGateway() (res *http.Response, body []byte, err error) {
 	ctx, cancel := context.WithTimeout(x.in.Context(), gatewayTimeout)
 	defer cancel()
 	to := &model.IngressRoute{Service: x.route.AuthService}
-	// As a trusted proxy's, its connections are never reserved for one client.
+	// Mark the origin as trusted, so that connFor never reserves a connection to the gateway for one client.
 	ask := &exchange{proxy: x.proxy, client: &clientConn{}, origin: origin{trusted: true},
 		route: &route{IngressRoute: to}}
 	service, err := ask.lookup(ctx)
@@ -127,8 +127,9 @@ func describesTransfer(name string) bool {
 	return strings.HasPrefix(name, "If-")
 }
 
-// identityHeaders returns, for each job with a gateway, the headers that it expects from there. Its open routes lead to
-// the same programs, so visitors must not send them there either. Credentials prove themselves, and are exempt.
+// identityHeaders returns, for each job with a gateway, the headers that only the gateway may set. They are also
+// removed on the job's open routes, because those lead to the same programs. Authorization and Cookie are exempt,
+// because a program verifies credentials itself.
 func identityHeaders(routes []model.IngressRoute) map[string]map[string]bool {
 	byJob := map[string]map[string]bool{}
 	for i := range routes {
@@ -155,13 +156,18 @@ func plainName(name string) string {
 	}, strings.ToLower(name))
 }
 
-// namesVisitor reports whether only a gateway may set a header. That includes those of the common gateways, in case the
-// route doesn't list all that its program reads.
+// namesVisitor reports whether only a gateway may set a header. That includes the headers of common gateways, in case
+// the route doesn't list all headers that its program reads.
 func (r *route) namesVisitor(name string) bool {
 	name = plainName(name)
-	return r.identityHeaders[name] || slices.ContainsFunc([]string{"remote-", "x-remote-", "x-auth-request-",
-		"x-authentik-", "x-webauth-", "x-forwarded-user", "x-forwarded-email", "x-forwarded-groups",
-		"x-forwarded-preferred-username"}, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+	if r.identityHeaders[name] {
+		return true
+	}
+	prefixes := []string{
+		"remote-", "x-remote-", "x-auth-request-", "x-authentik-", "x-webauth-",
+		"x-forwarded-user", "x-forwarded-email", "x-forwarded-groups", "x-forwarded-preferred-username",
+	}
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
 // setIdentityHeaders replaces what visitors say about themselves with what the gateway has said.

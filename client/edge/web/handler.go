@@ -33,7 +33,7 @@ type exchange struct {
 
 	version     uint64          // of the instance that was tried last
 	unreachable bool            // the edge could not connect to that instance
-	unhealthy   context.Context // of that instance, if its port ends connections then
+	unhealthy   context.Context // done when that instance becomes unhealthy; nil unless its port has CloseUnhealthy
 	failure     error           // why no instance has answered
 }
 

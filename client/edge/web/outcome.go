@@ -21,16 +21,20 @@ func (x *exchange) recordOutcome(pattern string, status int, now time.Time) {
 	if result == "" {
 		return
 	}
+	visitor := budget.Network(x.clientAddress())
 	x.proxy.config.Table.Outcomes.Record(outcome.Request{
-		Route: rpc.RouteKey{Service: x.route.Service, Pattern: pattern}, Outcome: result, Version: x.version,
-		Fingerprint: outcome.FingerprintOf(budget.Network(x.clientAddress()), x.in.Method, pattern, x.rest,
-			x.in.URL.RawQuery),
-		Headers: outcome.HashHeaders(x.in.Header), HasBody: x.in.ContentLength != 0, Odd: isOdd(x.in.Method, status),
-		FrontPage: x.in.Method == http.MethodGet && len(x.rest) <= len("/") && x.in.URL.RawQuery == "",
+		Route:       rpc.RouteKey{Service: x.route.Service, Pattern: pattern},
+		Outcome:     result,
+		Version:     x.version,
+		Fingerprint: outcome.FingerprintOf(visitor, x.in.Method, pattern, x.rest, x.in.URL.RawQuery),
+		Headers:     outcome.HashHeaders(x.in.Header),
+		HasBody:     x.in.ContentLength != 0,
+		Odd:         isOdd(x.in.Method, status),
+		FrontPage:   x.in.Method == http.MethodGet && len(x.rest) <= len("/") && x.in.URL.RawQuery == "",
 	}, now)
 }
 
-// isOdd reports whether a request is of a kind that working programs fail too.
+// isOdd reports whether a request is so unusual that even a working program may fail it.
 func isOdd(method string, status int) bool {
 	switch method {
 	case http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete:
@@ -57,7 +61,7 @@ func (x *exchange) outcome(status int, now time.Time) api.RequestOutcome {
 		return api.OutcomeEdgeRefused
 	case x.unreachable:
 		return api.OutcomeUnreachable
-	case errors.Is(x.failure, errUnavailable) && !errors.Is(x.failure, errNoResponse): // The latter has reached one.
+	case errors.Is(x.failure, errUnavailable) && !errors.Is(x.failure, errNoResponse): // no instance was reached
 		return api.OutcomeNoInstance
 	case left:
 		return api.OutcomeAbandoned

@@ -93,7 +93,7 @@ func New(config Config) *Proxy {
 	return p
 }
 
-// affordableEntries returns how many entries a table that visitors fill may have, given the most that it needs.
+// affordableEntries limits the entries of a table that visitors fill, so that it takes at most 1/16 of the budget.
 func (p *Proxy) affordableEntries(entries int, entryBytes int64) int {
 	return min(entries, int(p.config.Budget.Limit()/16/entryBytes))
 }

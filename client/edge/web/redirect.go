@@ -25,7 +25,8 @@ func (x *exchange) followRoute(host string, certificates *certificateIndex) {
 		x.keepPlainHeaders()
 	}
 	if ok && x.route.Auth != "" { // The gateway may have rules for paths, so the instance must not see another one.
-		ok = !strings.HasPrefix(x.in.URL.Path, "//") && !strings.HasPrefix(x.rest, "//") && onlyDescends(fold(x.rest))
+		repeatsSlash := strings.HasPrefix(x.in.URL.Path, "//") || strings.HasPrefix(x.rest, "//")
+		ok = !repeatsSlash && onlyDescends(fold(x.rest))
 		x.keepPlainHeaders()
 	}
 	port := x.proxy.config.HTTPSPort

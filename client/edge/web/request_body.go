@@ -75,7 +75,7 @@ type bodyStream struct {
 	mu      sync.Mutex
 	started bool
 	err     error
-	buffer  int // the largest that a reader has brought
+	buffer  int // the size of the largest buffer that was passed to Read
 }
 
 func (s *bodyStream) Read(p []byte) (int, error) {

@@ -15,7 +15,8 @@ type responseBody struct {
 	backend *table.Backend      // nil if the response comes from a server
 	cancel  func()              // nil once the body is closed
 	client  http.ResponseWriter // if set, each write to the client must complete within idleTimeout
-	// readAhead is set if the transport keeps receiving during a write to the client. It pays for that meanwhile.
+	// readAhead is set if the transport keeps receiving during a write to the client. Between reads, it is charged for
+	// the data that may arrive.
 	readAhead *requestCharge
 	paid      int64
 }

@@ -12,9 +12,9 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// An instance that serves one route of a host may also have the pages of its neighbors, the host's other routes. If a
-// neighbor is restricted, a request must show that it doesn't belong there, and only plain characters count as proof.
-// The edge assumes the worst of all others: a server may skip them, stop at them, or take them for a slash.
+// A route's neighbors are the other routes of its host. The route's instance may also serve a neighbor's pages. If that
+// neighbor is restricted, the path of a request must prove that it doesn't lead there. Only plain characters count as
+// proof. A server may skip any other character, stop at it, or treat it as a slash.
 
 // restrictedNeighbors returns the restricted routes that share a host with r. The result may include r, but is empty if
 // there is no other.
@@ -62,8 +62,9 @@ func (x *exchange) avoids(neighbors []*route) bool {
 	return true
 }
 
-// stripsInto reports whether r's requests arrive, without their prefix, where those of a neighbor arrive with theirs.
-// If the neighbor has none, the user has opened all of it on purpose.
+// stripsInto reports whether r's requests can reach the neighbor's pages because r strips its prefix. That needs both
+// routes to have the same target, and the neighbor to keep its prefix. If the neighbor has no prefix, the user has
+// opened all of its pages on purpose.
 func (r *route) stripsInto(n *route) bool {
 	if !r.Strip || n.Strip {
 		return false
@@ -117,8 +118,8 @@ var escapeSequence = regexp.MustCompile(`%(u[0-9a-f]{2})?[0-9a-f]{2}`)
 // onlyDescends reports whether no part of a folded path can undo an earlier part. The path must be text that a second
 // decoding leaves as it is, and no name in it may end in "..".
 func onlyDescends(path string) bool {
-	if strings.ContainsFunc(path, func(r rune) bool { return r == utf8.RuneError || unicode.IsControl(r) }) ||
-		escapeSequence.MatchString(path) {
+	isNotText := func(r rune) bool { return r == utf8.RuneError || unicode.IsControl(r) }
+	if strings.ContainsFunc(path, isNotText) || escapeSequence.MatchString(path) {
 		return false
 	}
 	for name := range strings.FieldsFuncSeq(path, isDoubtful) {
@@ -174,10 +175,12 @@ const (
 
 // pathsAfterScript returns the paths that a PHP program may see. It takes "/blog/index.php/a" for "/blog/a" or "/a".
 func pathsAfterScript(own, rest string) (paths []string) {
-	for _, after, _ := strings.Cut(rest, scriptSuffix); after != ""; _, after, _ = strings.Cut(after, scriptSuffix) {
+	_, after, _ := strings.Cut(rest, scriptSuffix)
+	for after != "" {
 		directory, _ := path.Split(strings.TrimSuffix(rest, after))
 		tail := strings.TrimPrefix(after, "/")
 		paths = append(paths, "/"+tail, own+"/"+tail, own+directory+tail)
+		_, after, _ = strings.Cut(after, scriptSuffix)
 	}
 	return paths
 }

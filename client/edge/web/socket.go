@@ -28,7 +28,8 @@ var errUnreachable = errors.New("upstream host stopped responding")
 // packets. The route's timeout starts again whenever the instance takes a part of the request.
 func (c *instanceConn) awaitResponse(x *exchange) error {
 	var delivered uint64
-	for probing := false; ; probing = true {
+	probing := false
+	for {
 		_ = c.tcp.SetReadDeadline(time.Now().Add(livenessInterval))
 		if _, err := c.reader.Peek(1); !errors.Is(err, os.ErrDeadlineExceeded) {
 			if probing {
@@ -53,6 +54,7 @@ func (c *instanceConn) awaitResponse(x *exchange) error {
 		}
 		if !probing {
 			tcpstate.Probe(c.tcp)
+			probing = true
 		}
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"cube/internal/protocol/rpc"
 )
 
-// traffic counts the responses of each route for the charts. Only an agent can bring new routes, and it also empties
-// the map.
+// traffic counts the responses of each route for the charts. The map stays small: new routes only arrive while an agent
+// is running, and that agent also empties the map.
 type traffic struct {
 	mu      sync.Mutex
 	since   time.Time

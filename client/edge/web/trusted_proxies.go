@@ -23,8 +23,8 @@ func (x *exchange) findOrigin() {
 	}
 }
 
-// forwardedScheme returns what the first trusted proxy received. Each proxy may add an entry, so the client has written
-// any that come before theirs.
+// forwardedScheme returns the scheme that the first trusted proxy received. Each proxy may append one entry. Any
+// earlier entries come from the client, and are ignored.
 func (x *exchange) forwardedScheme() string {
 	list := strings.Join(x.in.Header["X-Forwarded-Proto"], ",")
 	if !strings.Contains(list, ",") {
@@ -47,7 +47,8 @@ func (x *exchange) forwardedFor() string {
 		return chain
 	}
 	entries := strings.Split(strings.Join(x.in.Header["X-Forwarded-For"], ","), ",")
-	for _, entry := range slices.Backward(entries[max(0, len(entries)-maxHops):]) {
+	nearest := entries[max(0, len(entries)-maxHops):]
+	for _, entry := range slices.Backward(nearest) {
 		addr := parseForwarded(strings.TrimSpace(entry)).Unmap().WithZone("")
 		if addr.IsValid() {
 			chain = addr.String() + ", " + chain

@@ -74,8 +74,12 @@ func (x *exchange) startTunnel(res *http.Response, body *switchedBody) error {
 	res.Body = body
 	passBuffered(buffered, from.reader)
 	passBuffered(from.stream, buffered.Reader)
-	if buffered.Flush() != nil || !body.stop() {
-		return errSwitched // exchange.finish closes both connections.
+	// After these early returns, exchange.finish closes both connections.
+	if err := buffered.Flush(); err != nil {
+		return errSwitched
+	}
+	if canceled := !body.stop(); canceled {
+		return errSwitched
 	}
 
 	t := &tunnel{proxy: x.proxy, client: x.client, instance: from.stream, socket: from.tcp}
@@ -130,7 +134,9 @@ func (c *clientConn) becomeTunnel() {
 // relay copies data in one direction. The one that finishes last ends the tunnel.
 func (t *tunnel) relay(dst, src net.Conn) {
 	err := t.copy(dst, src)
-	if err != io.EOF || dst.(halfCloser).CloseWrite() != nil {
+	if err != io.EOF {
+		t.abort()
+	} else if err := dst.(halfCloser).CloseWrite(); err != nil {
 		t.abort()
 	}
 	if !t.oneEnded.Swap(true) {
@@ -157,8 +163,8 @@ func (t *tunnel) copy(dst, src net.Conn) error {
 	}
 }
 
-// copyBurst copies with a large buffer, while much data keeps coming. A message that is sent to all clients at
-// once must not make all tunnels hold one.
+// copyBurst copies with a large buffer while much data keeps coming. It returns the buffer quickly. Otherwise, a
+// message that is sent to all clients would make every tunnel hold a large buffer.
 func (t *tunnel) copyBurst(dst, src net.Conn) error {
 	large := t.proxy.buffers.Get()
 	defer t.proxy.buffers.Put(large)

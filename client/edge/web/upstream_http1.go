@@ -85,7 +85,8 @@ func (c *instanceConn) roundTrip(out *http.Request, x *exchange) (*http.Response
 		// This goroutine ends when the connection is closed or exchange.finish is called.
 		copied := *out
 		x.writers.Go(func() {
-			if c.writeRequest(&copied) != nil && x.body.failure() != nil {
+			err := c.writeRequest(&copied)
+			if err != nil && x.body.failure() != nil {
 				c.close()
 			}
 		})
@@ -115,7 +116,8 @@ func fitsSocketBuffer(r *http.Request) bool {
 			size += len(name) + len(value)
 		}
 	}
-	return r.ContentLength >= 0 && r.ContentLength < int64(8<<10-size)
+	const maxRequestBytes = 8 << 10
+	return r.ContentLength >= 0 && r.ContentLength < int64(maxRequestBytes-size)
 }
 
 func (c *instanceConn) writeRequest(out *http.Request) error {

@@ -30,13 +30,14 @@ func (c *instanceConn) startTLS(ctx context.Context, serverName string, timeout 
 	c.serverName = serverName
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	defer time.AfterFunc(instanceWait/2, func() {
+	slowHandshake := time.AfterFunc(instanceWait/2, func() {
 		if c.pool.backend.HasAlternative() {
-			cancel() // while there is time to try it
+			cancel() // Give up while there is still time to try the other instance.
 		} else {
 			tcpstate.WhenDead(c.tcp, deadAfter*livenessInterval, cancel)
 		}
-	}).Stop()
+	})
+	defer slowHandshake.Stop()
 	err := conn.HandshakeContext(limited)
 	if err == nil {
 		return nil
