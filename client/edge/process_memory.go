@@ -31,8 +31,8 @@ const (
 	// gcPercent makes the GC run less often to save CPU time. This only costs a few megabytes, since the live heap is
 	// usually tiny. In a flood, it is not.
 	gcPercent, floodGCPercent = 300, 50
-	// floodMemory is how long the process assumes a flood after it has shed connections.
-	floodMemory = 10 * time.Second
+	// floodCooldown is how long the process assumes a flood after it has shed connections.
+	floodCooldown = 10 * time.Second
 	// memoryInterval is the time between measurements.
 	memoryInterval = time.Second
 )
@@ -125,7 +125,7 @@ func (g *memoryGuard) noteFlood() {
 func (g *memoryGuard) limitGarbage(needed int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if time.Since(g.shedAt) > floodMemory {
+	if time.Since(g.shedAt) > floodCooldown {
 		g.setGC(gcPercent, max(g.allowed, needed+needed/4))
 	}
 }

@@ -19,7 +19,7 @@ func (s *Supervisor) publicAddresses(n *api.Node, in IngressSettings) (found []s
 	}
 	candidates := []netip.Addr{address.Of(in.Bind)}
 	if in.Bind == "" {
-		candidates = append([]netip.Addr{s.cfg.Address}, lastingAddresses()...)
+		candidates = append([]netip.Addr{s.cfg.Address}, stableAddresses()...)
 	}
 	candidates = append(candidates, address.Of(n.ExternalAddress()))
 	candidates = slices.DeleteFunc(candidates, func(a netip.Addr) bool {
@@ -33,8 +33,8 @@ func (s *Supervisor) publicAddresses(n *api.Node, in IngressSettings) (found []s
 	return found
 }
 
-// lastingAddresses leaves out temporary IPv6 addresses, and those on the loopback interface, which machines may share.
-func lastingAddresses() (addresses []netip.Addr) {
+// stableAddresses leaves out temporary IPv6 addresses, and those on the loopback interface, which machines may share.
+func stableAddresses() (addresses []netip.Addr) {
 	const loopback = 1
 	all, _ := netlink.AddrList(nil, netlink.FAMILY_ALL) // The leader reports an edge that has no address.
 	slices.SortStableFunc(all, func(a, b netlink.Addr) int { return a.LinkIndex - b.LinkIndex })

@@ -151,7 +151,7 @@ func (d *Driver) subnetConflict(ctx context.Context, job string, subnet netip.Pr
 		if !slices.ContainsFunc(subnetsOf(other), subnet.Overlaps) {
 			continue
 		}
-		if !d.makesWay(ctx, other, job) {
+		if !d.wouldRemoveNetwork(ctx, other, job) {
 			return d.conflictWith(model.ConflictSubnet, subnet.String(), other.Name, other.Labels), nil
 		}
 		for _, freed := range subnetsOf(other) {
@@ -166,8 +166,9 @@ func (d *Driver) subnetConflict(ctx context.Context, job string, subnet netip.Pr
 	return nil, nil
 }
 
-// makesWay reports whether the driver would remove a network: it is the job's own, or another job has left it.
-func (d *Driver) makesWay(ctx context.Context, n network.Summary, job string) bool {
+// wouldRemoveNetwork reports whether the driver would remove a network: it is the job's own, or another job has left
+// it.
+func (d *Driver) wouldRemoveNetwork(ctx context.Context, n network.Summary, job string) bool {
 	switch d.ownJob(n.Labels) {
 	case "":
 		return false

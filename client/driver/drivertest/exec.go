@@ -29,7 +29,7 @@ func (b *bench) exec(d driver.Driver, h driver.Handle, r driver.ExecRequest) (co
 	return code, out.String(), errs.String()
 }
 
-func execTellsCodeAndOutput(b *bench) {
+func execReturnsCodeAndOutput(b *bench) {
 	d := b.driver()
 	h, _ := b.start(d, b.config(Program{}))
 	for _, p := range []Program{
@@ -86,7 +86,7 @@ func execIgnoresStdin(b *bench) {
 	}
 }
 
-func execSurroundings(b *bench) {
+func execSeesEnvironment(b *bench) {
 	d := b.driver()
 	c := b.config(Program{Lines: 1})
 	c.Env["GREETING"] = "hello\tworld = 1"
@@ -119,7 +119,7 @@ func execSurroundings(b *bench) {
 	}
 }
 
-func execOfNothing(b *bench) {
+func execOfMissingCommand(b *bench) {
 	d := b.driver()
 	h, _ := b.start(d, b.config(Program{}))
 	for _, command := range [][]string{{"no-such-command"}, {"/no/such/command", "x"}} {
@@ -140,7 +140,7 @@ func execOfNothing(b *bench) {
 	}
 }
 
-func execInTheEnded(b *bench) {
+func execInStoppedInstance(b *bench) {
 	d := b.driver()
 	h, _ := b.start(d, b.config(Program{}))
 	b.stop(d, h, "SIGKILL", 0)

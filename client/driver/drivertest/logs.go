@@ -120,7 +120,7 @@ func logsFollow(b *bench) {
 	}
 }
 
-func logsOfFormerRuns(b *bench) {
+func logsOfEarlierRuns(b *bench) {
 	d := b.driver()
 	e := b.watch(d)
 	first := b.config(Program{Lines: 3, Ends: true, ExitCode: 1})
@@ -193,7 +193,7 @@ func logTimestamps(b *bench) {
 	}
 }
 
-func surrounding(b *bench) {
+func programSeesEnvironment(b *bench) {
 	d := b.driver()
 	e := b.watch(d)
 	c := b.config(Program{Show: true, Args: []string{"one", "two words", ""}, Ends: true})
@@ -283,7 +283,7 @@ func usageIsCounted(b *bench) {
 	}
 }
 
-func usageOfTheEnded(b *bench) {
+func usageOfStoppedInstance(b *bench) {
 	d := b.driver()
 	e := b.watch(d)
 	h, _ := b.start(d, b.config(Program{Ends: true}))

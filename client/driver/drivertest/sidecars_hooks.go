@@ -90,7 +90,7 @@ func sidecarNeedsRunningMain(b *bench) {
 	b.start(d, hook)
 }
 
-func partSharesTheNetwork(b *bench) {
+func sidecarSharesNetwork(b *bench) {
 	d, c := b.driver(), b.config(Program{Serve: true})
 	main, _ := b.start(d, c)
 	h, _ := b.start(d, b.part(c, "proxy", main, Program{Get: "http://127.0.0.1:8080/healthz", Lines: 1}))

@@ -11,7 +11,7 @@ import (
 	"cube/internal/model"
 )
 
-func fingerprint(b *bench) {
+func fingerprintIsHealthy(b *bench) {
 	d := b.driver()
 	if d.Name() == "" {
 		b.Error("the driver has no name")
@@ -21,7 +21,7 @@ func fingerprint(b *bench) {
 	}
 }
 
-func options(b *bench) {
+func unknownOptionsAreRejected(b *bench) {
 	d := b.driver()
 	if err := d.CheckOptions(nil); err != nil {
 		b.Errorf("empty options: %v", err)
@@ -131,7 +131,7 @@ func cancelledStart(b *bench) {
 	}
 }
 
-func oneThatHangs(b *bench) {
+func hungStopDoesNotBlockOthers(b *bench) {
 	d := b.driver()
 	slow, _ := b.start(d, b.config(Program{IgnoreTerm: true, Lines: 1}))
 	b.awaitOutput(d, slow.Key.Allocation, "out 1\n")

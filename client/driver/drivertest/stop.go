@@ -73,7 +73,7 @@ func (e *ends) count() int {
 	return len(e.exits)
 }
 
-func stopAsks(b *bench) {
+func stopSendsSignal(b *bench) {
 	d := b.driver()
 	e := b.watch(d)
 	h, at := b.start(d, b.config(Program{Lines: 1, ExitCode: 7}))
@@ -182,7 +182,7 @@ func watchReports(b *bench) {
 	}
 }
 
-func watchReportsThePast(b *bench) {
+func watchReportsPastExits(b *bench) {
 	d := b.driver()
 	e, end := b.watchUntil(d)
 	h, _ := b.start(d, b.config(Program{Ends: true, ExitCode: 5}))

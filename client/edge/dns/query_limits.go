@@ -9,8 +9,8 @@ import (
 const (
 	// Forwarded queries are limited because each one keeps sockets open until it is answered.
 	nodeForwards, clientForwards = 1024, 256
-	// sureForwards is how many a container gets even if other containers have used up the node's limit.
-	sureForwards = 4
+	// guaranteedForwards is how many a container gets even if other containers have used up the node's limit.
+	guaranteedForwards = 4
 	// maxClients is the maximum number of containers that can be attached to a Linux bridge.
 	maxClients = 1024
 )
@@ -25,7 +25,7 @@ func (l *limits) startForward(client netip.Addr) (done func(), ok bool) {
 	holder := client.String()
 	rule := func(own, total, n int64) bool {
 		withinLimit := share.Fixed(clientForwards, nodeForwards)
-		guaranteed := share.Fixed(sureForwards, nodeForwards+sureForwards*maxClients)
+		guaranteed := share.Fixed(guaranteedForwards, nodeForwards+guaranteedForwards*maxClients)
 		return withinLimit(own, total, n) || guaranteed(own, total, n)
 	}
 	if !l.forwards.Take(holder, 1, rule) {

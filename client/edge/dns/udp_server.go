@@ -8,7 +8,7 @@ import (
 )
 
 // maxUDPQueries is more than can be forwarded at once, so that slow name servers never hold up other queries.
-const maxUDPQueries = 2*nodeForwards + sureForwards*maxClients
+const maxUDPQueries = 2*nodeForwards + guaranteedForwards*maxClients
 
 // newUDPServer returns a server that stops reading while it has limit queries in flight. The DNS library starts a
 // goroutine for each query, and a flood arrives faster than they end.

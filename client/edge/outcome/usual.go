@@ -22,12 +22,12 @@ type failedVisitor struct {
 	at      time.Time
 }
 
-// verdict says how far a failure is believed.
-type verdict uint8
+// credibility says how far a failure is believed.
+type credibility uint8
 
 const (
 	// provoked is an odd request, or an odd variant of one that works. It says nothing about the program.
-	provoked verdict = iota
+	provoked credibility = iota
 	// unproven is a request for a page that has never worked. Only a comparison with another version can use it.
 	unproven
 	believed
@@ -69,7 +69,7 @@ func (u *usual) hasWorked(q *Request) bool {
 }
 
 // noteFailed records a failure, and says whether to believe it.
-func (u *usual) noteFailed(q *Request, now time.Time) verdict {
+func (u *usual) noteFailed(q *Request, now time.Time) credibility {
 	reachedNothing := q.Outcome == api.OutcomeNoInstance || q.Outcome == api.OutcomeUnreachable
 	if reachedNothing || u.hasWorked(q) {
 		return believed

@@ -28,15 +28,15 @@ type Counter struct {
 	added signal.Broadcast
 
 	mu       sync.Mutex
-	byCaller map[api.SlotName][]*tally
+	byCaller map[api.SlotName][]*targetCount
 }
 
-type tally struct {
+type targetCount struct {
 	model.Refusal // Count is what has not been taken yet
 	last, due     time.Time
 }
 
-func (t *tally) idle(now time.Time) bool { return t.Count == 0 && !now.Before(t.due) }
+func (t *targetCount) idle(now time.Time) bool { return t.Count == 0 && !now.Before(t.due) }
 
 // Add counts n attempts, unless the caller already has too many other targets.
 func (c *Counter) Add(caller api.SlotName, target model.RefusedTarget, n uint64) {
@@ -55,8 +55,8 @@ func (c *Counter) Add(caller api.SlotName, target model.RefusedTarget, n uint64)
 	}
 }
 
-// ensure finds or adds a tally. It returns nil if there is no room.
-func (c *Counter) ensure(caller api.SlotName, target model.RefusedTarget, now time.Time) *tally {
+// ensure finds or adds a targetCount. It returns nil if there is no room.
+func (c *Counter) ensure(caller api.SlotName, target model.RefusedTarget, now time.Time) *targetCount {
 	list, sameKind := c.byCaller[caller], 0
 	for _, t := range list {
 		if t.RefusedTarget == target {
@@ -71,10 +71,10 @@ func (c *Counter) ensure(caller api.SlotName, target model.RefusedTarget, now ti
 		return nil
 	}
 	if c.byCaller == nil {
-		c.byCaller = map[api.SlotName][]*tally{}
+		c.byCaller = map[api.SlotName][]*targetCount{}
 	}
-	t := &tally{Refusal: model.Refusal{Caller: caller, RefusedTarget: target}, due: now}
-	c.byCaller[caller] = append(slices.DeleteFunc(list, func(t *tally) bool { return t.idle(now) }), t)
+	t := &targetCount{Refusal: model.Refusal{Caller: caller, RefusedTarget: target}, due: now}
+	c.byCaller[caller] = append(slices.DeleteFunc(list, func(t *targetCount) bool { return t.idle(now) }), t)
 	return t
 }
 
@@ -95,9 +95,9 @@ func (c *Counter) Await(ctx context.Context) []model.Refusal {
 func (c *Counter) take(now time.Time) (taken []model.Refusal, next time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	var pending []*tally
+	var pending []*targetCount
 	for caller, list := range c.byCaller {
-		active := func(t *tally) bool { return !t.idle(now) }
+		active := func(t *targetCount) bool { return !t.idle(now) }
 		if !slices.ContainsFunc(list, active) {
 			delete(c.byCaller, caller)
 		}
@@ -111,7 +111,7 @@ func (c *Counter) take(now time.Time) (taken []model.Refusal, next time.Time) {
 	if next.After(now) {
 		return nil, next
 	}
-	slices.SortFunc(pending, func(a, b *tally) int { return a.due.Compare(b.due) })
+	slices.SortFunc(pending, func(a, b *targetCount) int { return a.due.Compare(b.due) })
 	for _, t := range pending[:min(len(pending), rpc.MaxReportRefusals)] {
 		t.Age = now.Sub(t.last)
 		taken = append(taken, t.Refusal)

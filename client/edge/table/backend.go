@@ -22,18 +22,18 @@ type Backend struct {
 	version     atomic.Uint64
 	unprotected atomic.Bool // see model.Endpoint
 	removed     event
-	givenUp     event
+	abandoned   event
 
 	// The fields below are guarded by service.mu.
-	state        model.EndpointState
-	distance     model.Distance
-	canary       bool
-	usable       bool      // false if the instance is unhealthy and can't be used even as a last resort
-	healthyAt    time.Time // when the slow start period began
-	unhealthy    event
-	doubted      event
-	ejection     time.Duration
-	ejectedUntil time.Time
+	state         model.EndpointState
+	distance      model.Distance
+	canary        bool
+	usable        bool      // false if the instance is unhealthy and can't be used even as a last resort
+	healthyAt     time.Time // when the slow start period began
+	unhealthy     event
+	removedOrLost event
+	ejection      time.Duration
+	ejectedUntil  time.Time
 }
 
 // event is a one-time notification. It is implemented as a context so that callers can wait without a goroutine.
@@ -50,9 +50,9 @@ func newEvent() event {
 func (b *Backend) update(e model.Endpoint, port api.ServicePort, now time.Time) {
 	b.unprotected.Store(e.Unprotected)
 	if e.State.Lost() {
-		b.doubted.fire()
+		b.removedOrLost.fire()
 	} else if b.state.Lost() {
-		b.doubted = newEvent()
+		b.removedOrLost = newEvent()
 	}
 	b.setState(e.State, port, now)
 	b.distance = e.Distance
@@ -62,9 +62,9 @@ func (b *Backend) update(e model.Endpoint, port api.ServicePort, now time.Time) 
 
 func (b *Backend) remove() {
 	b.removed.fire()
-	b.doubted.fire()
+	b.removedOrLost.fire()
 	if b.state == model.EndpointLostWriter {
-		b.givenUp.fire()
+		b.abandoned.fire()
 	}
 }
 
@@ -85,9 +85,9 @@ func (b *Backend) Removed() context.Context { return b.removed.Context }
 func (b *Backend) RemovedOrLost() context.Context {
 	b.service.mu.Lock()
 	defer b.service.mu.Unlock()
-	return b.doubted.Context
+	return b.removedOrLost.Context
 }
 
 // Abandoned returns a context that is canceled when a model.EndpointLostWriter is removed. No agent is there to stop
 // the instance, so the caller must end its connections.
-func (b *Backend) Abandoned() context.Context { return b.givenUp.Context }
+func (b *Backend) Abandoned() context.Context { return b.abandoned.Context }

@@ -73,7 +73,7 @@ func (s *Service) update(spec *model.Service, ipOptions func(api.ID) string, now
 			delete(old, k)
 			if b == nil {
 				b = &Backend{ID: e.ID, Addr: k.addr, service: s, removed: newEvent(), unhealthy: newEvent(),
-					doubted: newEvent(), givenUp: newEvent(), label: port.Label, ipOptions: ipOptions}
+					removedOrLost: newEvent(), abandoned: newEvent(), label: port.Label, ipOptions: ipOptions}
 			}
 			b.update(e, port, now)
 			if e.State.Lost() && hasOthers {
