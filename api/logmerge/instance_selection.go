@@ -22,8 +22,8 @@ func (r *Reader) selectAllocs(status *api.JobStatus) []*api.Allocation {
 	})
 }
 
-// replaced returns the allocations that terminated after the request's Since time.
-func (r *Reader) replaced(status *api.JobStatus) []*api.Allocation {
+// endedSince returns the allocations that terminated after the request's Since time.
+func (r *Reader) endedSince(status *api.JobStatus) []*api.Allocation {
 	if r.request.Since.IsZero() {
 		return nil
 	}

@@ -164,7 +164,7 @@ func (r *Reader) followAll(ctx context.Context, status *api.JobStatus) error {
 	request, index := r.request.LogRequest, r.index
 	for first := true; ; first = false {
 		allocs := allocsToFollow(r.selectAllocs(status), request.Part)
-		allocs = append(allocs, r.replaced(status)...)
+		allocs = append(allocs, r.endedSince(status)...)
 		r.attach(ctx, allocs, request, r.follow)
 		if first {
 			r.notifyIfEmpty()
@@ -189,7 +189,7 @@ func (r *Reader) showOnce(ctx context.Context, status *api.JobStatus) {
 		return a.Phase.Terminal()
 	})
 	latest := api.OnePerSlot(r.selectAllocs(status), status.Job.Version)
-	r.attach(ctx, slices.Concat(latest, live, r.replaced(status)), r.request.LogRequest,
+	r.attach(ctx, slices.Concat(latest, live, r.endedSince(status)), r.request.LogRequest,
 		func(ctx context.Context, a *api.Allocation, f *Follower) {
 			streamErr, err := f.Copy(ctx)
 			r.reportMissing(ctx, a, f, errors.Join(streamErr, err))

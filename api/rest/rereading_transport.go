@@ -49,7 +49,7 @@ func (t *rereadingTransport) RoundTrip(r *http.Request) (*http.Response, error) 
 	if json.Unmarshal(body, &refusal) != nil || refusal.Code != api.CodeTokenReplaced {
 		return response, nil
 	}
-	bearer.secret = t.awaitOther(r.Context(), bearer.secret)
+	bearer.secret = t.awaitNewSecret(r.Context(), bearer.secret)
 	if bearer.secret == "" {
 		return response, nil
 	}
@@ -66,8 +66,8 @@ func (t *rereadingTransport) RoundTrip(r *http.Request) (*http.Response, error) 
 	return t.RoundTrip(r) // The new token may be replaced too.
 }
 
-// awaitOther returns the secret that replaces old, or "" if none arrives.
-func (t *rereadingTransport) awaitOther(ctx context.Context, old string) string {
+// awaitNewSecret returns the secret that replaces old, or "" if none arrives.
+func (t *rereadingTransport) awaitNewSecret(ctx context.Context, old string) string {
 	ctx, cancel := context.WithTimeout(ctx, newTokenWait)
 	defer cancel()
 	for {

@@ -25,7 +25,7 @@ func Loss(l *api.Loss) string {
 	case l.Kind == api.LossSetting:
 		return l.Name + " would be removed with any credential in it, which Cube can't show or bring back"
 	case l.Job != "":
-		return otherOwner(l)
+		return otherJobLoss(l)
 	case l.HostPath != "":
 		return hostPathLoss(l)
 	case l.Directory != "":
@@ -78,7 +78,7 @@ func volumeLoss(l *api.Loss) string {
 	return newImageVolume(l, volume)
 }
 
-func otherOwner(l *api.Loss) string {
+func otherJobLoss(l *api.Loss) string {
 	d := &l.Data
 	handover := fmt.Sprintf("'cube volume handover %s %s'", d.Volume, l.Job)
 	if d.Several {
@@ -120,10 +120,10 @@ func PasswordKept(job, secret string) api.Problem {
 
 // OldSecretInData warns that restored data is from the time of another version of a secret, which is 0 if it is gone.
 func OldSecretInData(job, secret string, version uint64) api.Problem {
-	hint := "Cube no longer has the old value, so " + alterUser
+	hint := "Cube no longer has the old value, so " + setPasswordAdvice
 	if version > 0 {
 		hint = fmt.Sprintf("Once it is restored, run 'cube secret revert -accept-loss %s %s %d', or %s",
-			api.PasswordConsent(job), secret, version, alterUser)
+			api.PasswordConsent(job), secret, version, setPasswordAdvice)
 	}
 	return JobWarning(job, fmt.Sprintf("the data is from before secret %q changed, so the database may refuse today's password", secret), hint)
 }
@@ -132,13 +132,13 @@ func OldSecretInData(job, secret string, version uint64) api.Problem {
 func OldVariableInData(job, variable string, version uint64) api.Problem {
 	return JobWarning(job, fmt.Sprintf("the data is from before %s of job %q changed, so the database may refuse today's password", variable, job),
 		fmt.Sprintf("Once it is restored, run the file with the value of version %d and -accept-loss %s, or %s",
-			version, api.PasswordConsent(job), alterUser))
+			version, api.PasswordConsent(job), setPasswordAdvice))
 }
 
 // OldPasswordUnknown warns that restored data is older than all versions of a job that are kept.
 func OldPasswordUnknown(job string) api.Problem {
 	return JobWarning(job, fmt.Sprintf("the data is older than the history of job %q, so Cube can't tell whether its password has changed since", job),
-		"If the database refuses today's password, "+alterUser)
+		"If the database refuses today's password, "+setPasswordAdvice)
 }
 
 // MovedPasswords warns about the passwords of databases that move between the file, .env and a secret, or to a renamed
@@ -156,14 +156,14 @@ func MovedPasswords(current, next *api.Job) (warnings []api.Problem) {
 			if variable := was.MovedPassword(is); follows && variable != "" {
 				warnings = append(warnings, JobWarning(next.Name,
 					fmt.Sprintf("task %q gets %s in another way, so Cube can't tell whether it changes", is.Name, variable),
-					"A database keeps its password in its data. If the value is new, "+alterUser))
+					"A database keeps its password in its data. If the value is new, "+setPasswordAdvice))
 			}
 		}
 	}
 	return warnings
 }
 
-const alterUser = "set the new password in the database, for PostgreSQL with ALTER USER."
+const setPasswordAdvice = "set the new password in the database, for PostgreSQL with ALTER USER."
 
 // SecretUnderData warns that a task with data gets a new value of a secret that is no known password.
 func SecretUnderData(job, task, secret string) api.Problem {
@@ -211,7 +211,7 @@ func undoHint(l *api.Loss) string {
 	case l.Permanent:
 		return "That can't be undone"
 	}
-	return "It can be recovered for " + backupAge(api.TrashRetention)
+	return "It can be recovered for " + durationRoundedUp(api.TrashRetention)
 }
 
 func releasedData(d *api.VolumeData, volume string) string {

@@ -41,15 +41,15 @@ func plainTaskOutcome(t *api.TaskOutcome) {
 		t.Reasons = append(t.Reasons, fmt.Sprintf("and %d more", more))
 	}
 	if t.Explanation != nil {
-		t.Explanation = conditional(t.Explanation)
+		t.Explanation = asSimulatedLoss(t.Explanation)
 		t.Reasons = append(t.Reasons, Explanation(t.Explanation, time.Time{})...)
 		t.Explanation = PlainExplanation(t.Explanation)
 	}
 }
 
-// conditional rewords a note about a lost volume. The loss is only simulated, so the advice to release the volume would
-// cut a healthy instance off from its data.
-func conditional(e *api.Explanation) *api.Explanation {
+// asSimulatedLoss rewords a note about a lost volume. The loss is only simulated, so the advice to release the volume
+// would cut a healthy instance off from its data.
+func asSimulatedLoss(e *api.Explanation) *api.Explanation {
 	out := *e
 	for _, p := range reason.Parts(e.Note) {
 		var text string

@@ -89,7 +89,7 @@ func logEnd(d *api.VolumeData) string {
 	at, current := api.RestorePoint(d.Backups)
 	switch {
 	case current:
-		return ", and the database's log lacks at most the last " + backupAge(api.MaxLogLag) + "."
+		return ", and the database's log lacks at most the last " + durationRoundedUp(api.MaxLogLag) + "."
 	case at.After(api.LastGoodBackup(d.Backups).LastGood):
 		return ", and the database's log reaches " + formatMoment(at) + "."
 	}
@@ -109,11 +109,11 @@ func DataLoss(d *api.VolumeData, now time.Time) string {
 	at, current := api.RestorePoint(d.Backups)
 	if current {
 		return fmt.Sprintf("%s%s would lose at most %s of writes, plus any that it takes while cut off from the leader",
-			what, size, backupAge(api.MaxLogLag))
+			what, size, durationRoundedUp(api.MaxLogLag))
 	}
 	if !at.IsZero() {
 		return fmt.Sprintf("%s%s would lose the writes of the last %s, since its last good backup", what, size,
-			backupAge(now.Sub(at)))
+			durationRoundedUp(now.Sub(at)))
 	}
 	if fault, _ := api.WorstBackupFault(d.Backups, now); fault == api.BackupDamaged {
 		return what + " could lose " + all + ": its backup is damaged"
@@ -121,8 +121,8 @@ func DataLoss(d *api.VolumeData, now time.Time) string {
 	return what + " would lose " + all + ": it has no backup"
 }
 
-// backupAge rounds up, because a loss must never look smaller than it is.
-func backupAge(d time.Duration) string {
+// durationRoundedUp rounds up, because a loss must never look smaller than it is.
+func durationRoundedUp(d time.Duration) string {
 	const day = 24 * time.Hour
 	roundUp := func(unit time.Duration) time.Duration { return max(d+unit-1, unit).Truncate(unit) }
 	switch {
