@@ -30,9 +30,10 @@ func (p *parser) readDevices(b *body, t *api.Task) {
 					p.addf(c.attr("attribute").Expr.Range(), "%s", err)
 				}
 			}
-			if p.validConditionAt(c, "device.model", 4, func(t *api.Task) {
+			addToTask := func(t *api.Task) {
 				t.Devices = []api.DeviceRequest{{Type: "x", Constraints: []api.Constraint{on}}}
-			}) {
+			}
+			if p.validConditionAt(c, "device.model", 4, addToTask) {
 				d.Constraints = append(d.Constraints, on)
 			}
 		})

@@ -3,6 +3,7 @@ package jobspec
 import (
 	"errors"
 	"fmt"
+	"math/big"
 
 	"github.com/hashicorp/hcl/v2"
 	"github.com/zclconf/go-cty/cty"
@@ -75,7 +76,7 @@ func plainValue(v cty.Value) (any, error) {
 	case t == cty.Bool:
 		return v.True(), nil
 	case t == cty.Number:
-		if n, exact := v.AsBigFloat().Int64(); exact == 0 {
+		if n, exact := v.AsBigFloat().Int64(); exact == big.Exact {
 			return n, nil
 		}
 		f, _ := v.AsBigFloat().Float64()

@@ -73,7 +73,8 @@ type chargedBranch struct {
 // Value implements hcl.Expression.
 func (b chargedBranch) Value(ctx *hcl.EvalContext) (cty.Value, hcl.Diagnostics) {
 	v, diags := b.Expression.Value(ctx)
-	if n := countValues(v); b.p.spend(n*n) != nil {
+	n := countValues(v)
+	if err := b.p.spend(n * n); err != nil {
 		return cty.DynamicVal, diags // evalOnce reports the error.
 	}
 	return v, diags

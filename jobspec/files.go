@@ -45,7 +45,7 @@ func ReadFiles(sub api.Submission, read ReadFunc) (map[string]string, error) {
 	return files, nil
 }
 
-// notSentError is how a file that doesn't exist looks to a server.
+// notSentError is the error on a server for a file that was not sent with the task file. It wraps fs.ErrNotExist.
 type notSentError struct{}
 
 func (notSentError) Error() string {
@@ -194,8 +194,10 @@ func (b *body) readEnv(to *map[string]string, record func(api.EnvFile)) (secret 
 			files[origin[key]].Keys = append(files[origin[key]].Keys, key)
 		}
 	}
-	for i := 0; record != nil && i < len(files); i++ {
-		record(files[i])
+	if record != nil {
+		for _, f := range files {
+			record(f)
+		}
 	}
 	maps.Copy(env, *to)
 	if len(env) > 0 {
@@ -223,12 +225,13 @@ func (p *parser) readEnvFile(name string, env map[string]string, lookup shell.Lo
 		return err
 	}
 	before := len(env)
-	size, err := shell.ParseEnvFile(text, env, lookup)
+	size, parseErr := shell.ParseEnvFile(text, env, lookup)
+	// Charge for the work even if the file is invalid.
 	if err := p.spend(size + (len(env)-before)*costPerEnvLine); err != nil {
 		return err
 	}
-	if err != nil {
-		return fmt.Errorf("%.200q, %w", name, err)
+	if parseErr != nil {
+		return fmt.Errorf("%.200q, %w", name, parseErr)
 	}
 	return nil
 }

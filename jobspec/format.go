@@ -21,7 +21,8 @@ func Format(src []byte, fileName string) ([]byte, error) {
 	if p.parse() == nil {
 		return nil, p.err()
 	}
-	// Only a File can write its tokens without buffering them. Parsing one would take far more memory than this.
+	// Measure the output first. Only an hclwrite.File can write its tokens without buffering them. It is built from the
+	// lexer's tokens, because parsing src into a File would take far more memory.
 	lexed, _ := hclsyntax.LexConfig(src, fileName, hcl.InitialPos) // The parser has found no errors.
 	tokens := make(hclwrite.Tokens, len(lexed))
 	for i, t := range lexed {

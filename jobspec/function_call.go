@@ -18,8 +18,12 @@ func (p *parser) bindFunctions() map[string]function.Function {
 		return function.Parameter{Name: param.Name, Type: cty.DynamicPseudoType, AllowNull: param.AllowNull,
 			AllowDynamicType: true, AllowMarked: true}
 	}
-	bound := map[string]function.Function{"secret": secretFunction(), "file": p.fileFunction(),
-		"namespace": p.namespaceFunction(), "sensitive": sensitiveFunction()}
+	bound := map[string]function.Function{
+		"secret":    secretFunction(),
+		"file":      p.fileFunction(),
+		"namespace": p.namespaceFunction(),
+		"sensitive": sensitiveFunction(),
+	}
 	for name, b := range functions() {
 		spec := &function.Spec{
 			Type: function.StaticReturnType(cty.DynamicPseudoType),
@@ -45,9 +49,9 @@ func (p *parser) call(b builtin, given []cty.Value) (cty.Value, error) {
 	if err := p.admit(all, errLargeArguments); err != nil {
 		return cty.NilVal, err
 	}
-	// Many functions convert their arguments to a common type. See chargedBranch.
-	values := countValues(all)
-	if err := p.spend(values * values); err != nil {
+	// Many functions convert their arguments to a common type. That takes quadratic time; see chargedBranch.
+	count := countValues(all)
+	if err := p.spend(count * count); err != nil {
 		return cty.NilVal, err
 	}
 	args, unmarked := make([]cty.Value, len(given)), make([]cty.Value, len(given))
@@ -68,7 +72,8 @@ func (p *parser) call(b builtin, given []cty.Value) (cty.Value, error) {
 	if err != nil {
 		return cty.NilVal, err
 	}
-	if !result.IsWhollyKnown() { // Some functions give up on a null that has no type.
+	// Some functions return an unknown value if an argument is an untyped null.
+	if !result.IsWhollyKnown() {
 		return cty.NilVal, errors.New("the arguments must not be null")
 	}
 	return result, p.admit(result, errLargeResult)
@@ -91,7 +96,8 @@ func (p *parser) admit(v cty.Value, tooLarge error) error {
 // argument returns the i-th argument in the form that the function needs.
 func (b builtin) argument(i int, v cty.Value) (cty.Value, error) {
 	var err error
-	switch b.uses[min(i, len(b.uses)-1)] {
+	use := b.uses[min(i, len(b.uses)-1)] // The last entry applies to all further arguments.
+	switch use {
 	case readText:
 		v = numbersToText(v)
 		err = refusePlaceholders(v)

@@ -48,10 +48,13 @@ func costOf(v cty.Value) int {
 
 // reserve charges for the estimated size of a result before the result is built.
 func (p *parser) reserve(size int) error {
-	if err := p.spend(min(size, maxEstimate)); err != nil || size <= maxEstimate {
+	if err := p.spend(min(size, maxEstimate)); err != nil {
 		return err
 	}
-	return errLargeResult
+	if size > maxEstimate {
+		return errLargeResult
+	}
+	return nil
 }
 
 func checkJoin(p *parser, args []cty.Value) error {
@@ -79,7 +82,8 @@ func checkRange(p *parser, args []cty.Value) error {
 	if slices.ContainsFunc(args, func(v cty.Value) bool { return !v.AsBigFloat().IsInt() }) {
 		return errors.New("the arguments must be whole numbers")
 	}
-	return p.spend(maxResult) // A call that fails has no result to charge for.
+	// Charge in advance, because a call that fails does the work but has no result to charge for.
+	return p.spend(maxResult)
 }
 
 // checkJSONDecode limits nesting, because stdlib reads the text again for each level.
@@ -123,14 +127,20 @@ func parseFormat(format string) (verbs []formatVerb) {
 	next := 0
 	syntax := regexp.MustCompile(`%%|%([-+# 0]*(\d*)(?:\.(\d*))?)(?:\[([1-9]\d*)\])?([a-zA-Z])`)
 	for _, m := range syntax.FindAllStringSubmatch(format, -1) {
-		if m[0] == "%%" {
+		text, options, width, precision, position, letter := m[0], m[1], m[2], m[3], m[4], m[5]
+		if text == "%%" {
 			continue
 		}
-		if m[4] != "" {
-			next = number(m[4]) - 1
+		if position != "" {
+			next = number(position) - 1
 		}
-		verbs = append(verbs, formatVerb{text: m[0], argument: next, padding: number(m[2]) + number(m[3]),
-			plain: m[1] == "", letter: m[5][0]})
+		verbs = append(verbs, formatVerb{
+			text:     text,
+			argument: next,
+			padding:  number(width) + number(precision),
+			plain:    options == "",
+			letter:   letter[0],
+		})
 		next++
 	}
 	return verbs

@@ -121,8 +121,9 @@ func (p *parser) validateJob(b *body, j *api.Job) *api.Job {
 	if err != nil {
 		outer := 0
 		var fault *api.FieldError
-		if errors.As(err, &fault) && b.block.Type == "task" &&
-			fault.Path[0] == fmt.Sprintf("task %q", api.ShortName(j.Name)) {
+		ownTask := fmt.Sprintf("task %q", api.ShortName(j.Name))
+		// A top-level task block is the task itself, so skip the task's element in the path.
+		if errors.As(err, &fault) && b.block.Type == "task" && fault.Path[0] == ownTask {
 			outer = 1
 		}
 		b.reportError(err, outer)

@@ -94,7 +94,7 @@ func Outline(src []byte, fileName string, vars map[string]string) []*api.Job {
 	return nil
 }
 
-// readEmpty is a ReadFunc for files that have no content. In JSON, that takes an empty object.
+// readEmpty is a ReadFunc that treats every file as empty. For a JSON file, it returns an empty object.
 func readEmpty(name string) (string, error) {
 	if strings.HasSuffix(name, ".json") {
 		return "{}", nil

@@ -1,7 +1,6 @@
 package jobspec
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"math/big"
@@ -62,7 +61,10 @@ func withoutSourceText(v cty.Value) cty.Value {
 	v, marked := v.UnmarkDeepWithPaths()
 	for i := range marked {
 		marked[i].Marks = maps.Clone(marked[i].Marks)
-		maps.DeleteFunc(marked[i].Marks, func(mark any, _ struct{}) bool { _, ok := mark.(sourceText); return ok })
+		maps.DeleteFunc(marked[i].Marks, func(mark any, _ struct{}) bool {
+			_, ok := mark.(sourceText)
+			return ok
+		})
 	}
 	return v.MarkWithPaths(marked)
 }
@@ -160,9 +162,11 @@ func toString(v cty.Value) (string, error) {
 		}
 		v = plain
 	}
-	if v.IsNull() || !v.Type().IsPrimitiveType() {
-		return "", fmt.Errorf("must be a string, not %s",
-			cmp.Or(map[bool]string{true: "null"}[v.IsNull()], typeName(v.Type())))
+	if v.IsNull() {
+		return "", fmt.Errorf("must be a string, not null")
+	}
+	if !v.Type().IsPrimitiveType() {
+		return "", fmt.Errorf("must be a string, not %s", typeName(v.Type()))
 	}
 	if v.Type() == cty.Number {
 		if n, exact := v.AsBigFloat().Int64(); exact == big.Exact {

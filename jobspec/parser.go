@@ -53,10 +53,14 @@ type parser struct {
 
 func newParser(src []byte, fileName string, vars map[string]string) *parser {
 	p := &parser{
-		problems: problems{file: sanitize(brief.Text(fileName, maxFileName)), src: src},
-		inputs:   vars, variables: map[string]*variable{}, locals: map[string]*local{},
-		jobs: map[string]hcl.Range{}, builds: map[*api.Job][]api.Build{}, read: readFrom(nil),
-		envFiles: map[*api.Job][]api.EnvFile{},
+		problems:  problems{file: sanitize(brief.Text(fileName, maxFileName)), src: src},
+		inputs:    vars,
+		read:      readFrom(nil),
+		variables: map[string]*variable{},
+		locals:    map[string]*local{},
+		jobs:      map[string]hcl.Range{},
+		builds:    map[*api.Job][]api.Build{},
+		envFiles:  map[*api.Job][]api.EnvFile{},
 	}
 	p.functions = p.bindFunctions()
 	return p

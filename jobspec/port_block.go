@@ -30,7 +30,8 @@ func (p *parser) readPorts(b *body, t *api.Task) {
 		check := true
 		r.boolean("check", &check)
 		port.NoCheck = !check
-		earlier := t.Ports[:min(len(t.Ports), api.MaxNameLength)] // Validation refuses more.
+		// Compare only the first ports, so that a huge file stays fast. Validation refuses a task with more.
+		earlier := t.Ports[:min(len(t.Ports), api.MaxNameLength)]
 		if i := slices.IndexFunc(earlier, port.Collides); i >= 0 {
 			p.addf(r.attr("static").Expr.Range(), "static port %d is already used by port %q",
 				max(port.Static, t.Ports[i].Static), t.Ports[i].Label)

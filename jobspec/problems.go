@@ -157,11 +157,13 @@ func padding(s []byte) string {
 // sanitize replaces control characters and bidirectional overrides so that s is safe to print to a terminal.
 func sanitize(s string) string {
 	return strings.Map(func(r rune) rune {
+		control := r < 0x20 || (r >= 0x7f && r < 0xa0)
+		directionMark := r == 0x061c || r == 0x200e || r == 0x200f
+		directionOverride := (r >= 0x202a && r <= 0x202e) || (r >= 0x2066 && r <= 0x2069)
 		switch {
 		case r == '\t':
 			return r
-		case r < 0x20, r >= 0x7f && r < 0xa0, r == 0x061c, r == 0x200e, r == 0x200f, r >= 0x202a && r <= 0x202e,
-			r >= 0x2066 && r <= 0x2069:
+		case control, directionMark, directionOverride:
 			return utf8.RuneError
 		}
 		return r

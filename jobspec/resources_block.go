@@ -24,7 +24,7 @@ func readResources(b *body, r *api.Resources) {
 	readCores(b, "cpu", &r.CPU)
 	readCores(b, "cpu_max", &r.CPUMax)
 	if b.attr("memory") != nil {
-		r.MemoryMax = 0 // The default limit belongs to the default reservation.
+		r.MemoryMax = 0 // The default memory_max only applies together with the default memory.
 	}
 	for _, s := range sizes(r) {
 		if v, rng, ok := b.value(s.name, 0); ok {

@@ -12,7 +12,8 @@ func readRestart(b *body, t *api.Task, kind api.JobType) {
 		t.Restart = api.DefaultBatchRestart()
 	}
 	b.singleBlock("restart", func(r *body) {
-		if r.attr("attempts") != nil { // More attempts need room to back off.
+		// With more attempts than the default, the delay must be able to grow as far as for a service.
+		if r.attr("attempts") != nil {
 			t.Restart.MaxDelay = api.DefaultRestart().MaxDelay
 		}
 		readRestartKeys(r, &t.Restart)

@@ -36,7 +36,7 @@ func readRoutes(b *body, t *api.Task) {
 func readRouteOptions(r *body, route *api.Route) {
 	r.positiveDuration("timeout", &route.Timeout, "use the default")
 	if v, rng, ok := r.typed("password", cty.String, runtimeNames|sensitiveValues); ok {
-		v, _ = v.Unmark() // Validation refuses all but a reference to a secret, and doesn't quote the value.
+		v, _ = v.Unmark() // This is safe: validation only accepts a secret's name, and never quotes the value.
 		// An empty variable must not open the route by accident, but a condition may choose no password.
 		_, chosen := r.attr("password").Expr.(*hclsyntax.ConditionalExpr)
 		route.Password = v.AsString()

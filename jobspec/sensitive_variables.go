@@ -87,7 +87,8 @@ func (b *body) evaluate(key string, x hclsyntax.Expression, opts evalOptions) (c
 			return v, false
 		}
 	}
-	// A program that complains about a password prints only that, and not the whole script around it.
+	// Also record each sensitive variable by itself. A program may print just the password, without the rest of the
+	// string that contains it.
 	for name, text := range b.p.sensitiveInputs(x) {
 		if !whole[text] {
 			found[b.hiddenPrefix+key+" var."+name] = text
@@ -100,7 +101,7 @@ func (b *body) evaluate(key string, x hclsyntax.Expression, opts evalOptions) (c
 	return v, true
 }
 
-// hide moves the sensitive strings in v to found. Whatever else is sensitive keeps its mark.
+// hide moves the sensitive strings in v to found. Other sensitive values keep their marks.
 func hide(found api.SensitiveValues, field string, v cty.Value) cty.Value {
 	plain, marks := v.Unmark()
 	if !v.ContainsMarked() || plain.IsNull() {

@@ -74,7 +74,7 @@ func (p *parser) checkStrings(tokens hclsyntax.Tokens) bool {
 		case closes(t.Type): // checkNesting has matched the brackets.
 			sizes = sizes[:top]
 		case t.Type == hclsyntax.TokenQuotedLit, t.Type == hclsyntax.TokenStringLit:
-			if p.spend(sizes[top]/copiedPerWork) != nil {
+			if err := p.spend(sizes[top] / copiedPerWork); err != nil {
 				p.addf(t.Range, "the strings have too many lines, or too many $ and %% signs: read long ones with file()")
 				return false
 			}
@@ -111,7 +111,7 @@ func estimateTokens(src []byte) int {
 		continuesNumber := inNumber && digit
 		continues := continuesName || continuesNumber || !utf8.RuneStart(c)
 		startsToken := !space && !continues
-		startsPiece := i > 0 && strings.IndexByte(`"$%`, src[i-1]) >= 0 // In a string, even a space does.
+		startsPiece := i > 0 && strings.IndexByte(`"$%`, src[i-1]) >= 0 // In a string, even a space can start a token.
 		if startsPiece || startsToken {
 			n++
 		}

@@ -96,12 +96,20 @@ func (p *parser) readTask(b *body, j *api.Job, name string) *api.Task {
 func checkTask(t *api.Task, kind api.JobType) error {
 	c := *t
 	j := &api.Job{Name: "x", Type: kind, Priority: api.DefaultPriority, Tasks: []*api.Task{&c}}
-	c.Ports, c.Sensitive, c.Devices = slices.Clone(t.Ports), slices.Clone(t.Sensitive), slices.Clone(t.Devices)
-	c.Volumes, c.Parts, c.Checks = slices.Clone(t.Volumes), slices.Clone(t.Parts), slices.Clone(t.Checks)
-	c.Constraints, c.Affinities, c.Spreads = slices.Clone(t.Constraints), slices.Clone(t.Affinities),
-		slices.Clone(t.Spreads)
-	c.Routes, c.Exposes = slices.Clone(t.Routes), slices.Clone(t.Exposes)
-	c.DependsOn, c.DispatchPayload = nil, nil
+	// Work on copies of the lists, so that Canonicalize doesn't change t.
+	c.Ports = slices.Clone(t.Ports)
+	c.Sensitive = slices.Clone(t.Sensitive)
+	c.Devices = slices.Clone(t.Devices)
+	c.Volumes = slices.Clone(t.Volumes)
+	c.Parts = slices.Clone(t.Parts)
+	c.Checks = slices.Clone(t.Checks)
+	c.Constraints = slices.Clone(t.Constraints)
+	c.Affinities = slices.Clone(t.Affinities)
+	c.Spreads = slices.Clone(t.Spreads)
+	c.Routes = slices.Clone(t.Routes)
+	c.Exposes = slices.Clone(t.Exposes)
+	c.DependsOn = nil
+	c.DispatchPayload = nil
 	if !kind.Completes() && !kind.EveryNode() {
 		j.Type = api.JobService // Treat an invalid job type as a service for now. validateJob reports the error later.
 	}

@@ -25,8 +25,8 @@ func (b *body) reportUnknownKey(name string, rng hcl.Range, known []string) {
 	}
 	hint := cmp.Or(b.hints[name], b.pluralHint(name), b.p.misplacedKeyHint(name, b), didYouMean(name, known))
 	if hint == "" {
-		hint = fmt.Sprintf("; %s accepts %s", b.title,
-			cmp.Or(strings.Join(slices.Compact(slices.Sorted(slices.Values(known))), ", "), "none"))
+		keys := slices.Compact(slices.Sorted(slices.Values(known)))
+		hint = fmt.Sprintf("; %s accepts %s", b.title, cmp.Or(strings.Join(keys, ", "), "none"))
 	}
 	b.p.addf(rng, "unknown key %q%s", name, hint)
 }
@@ -97,7 +97,7 @@ func (s *keyCollector) visit(outer *body, kind string, labels int, read func(*bo
 
 // record stores the keys that the given block accepts.
 func (s *keyCollector) record(block *hclsyntax.Block, keys []string) {
-	title := strings.Join(append([]string{block.Type}, slices.Repeat([]string{`"name"`}, len(block.Labels))...), " ")
+	title := block.Type + strings.Repeat(` "name"`, len(block.Labels))
 	for _, key := range slices.Compact(slices.Sorted(slices.Values(keys))) {
 		s.locations[key] = append(s.locations[key], keyLocation{block: title, kind: block.Type, depth: s.depth})
 	}

@@ -59,7 +59,8 @@ func (p *parser) declareVariable(block *hclsyntax.Block) {
 		v.typ = p.declaredType(a.Expr)
 	}
 	b.text("description", &v.description)
-	v.sensitive = b.text("env_file", &v.envFile) // unless the block says otherwise
+	hasEnvFile := b.text("env_file", &v.envFile)
+	v.sensitive = hasEnvFile // This is only the default.
 	b.boolean("sensitive", &v.sensitive)
 	if a := b.attr("default"); a != nil {
 		v.defaultText = string(a.Expr.Range().SliceBytes(p.src))
@@ -194,7 +195,7 @@ func (p *parser) parseInput(text string, kind cty.Type) (cty.Value, error) {
 		}
 		return withSourceText(n, text), nil
 	}
-	if p.spend(estimateTokens([]byte(text))*costPerInputToken) != nil {
+	if err := p.spend(estimateTokens([]byte(text)) * costPerInputToken); err != nil {
 		return cty.NilVal, fmt.Errorf("but %w", errTooMuchWork)
 	}
 	v, ok := p.literal(text)

@@ -7,8 +7,9 @@ import (
 	"cube/internal/model"
 )
 
-// soleNode returns the node that has all of a service's instances that are going to stay, or -1 if there are none or
-// they are on several. The next instance goes elsewhere if it can. The task's counts must be up to date.
+// soleNode returns the node that runs all remaining instances of a service. It returns -1 if no instance remains, or if
+// they run on several nodes. Instances that are stopping or being drained don't count. The next instance avoids this
+// node if it can. The task's counts must be up to date.
 func (r *request) soleNode() int32 {
 	sole := int32(-1)
 	if r.job.Type != api.JobService || r.task.Count < 2 {
@@ -44,13 +45,15 @@ func (r *request) freesOtherNode(old *model.AllocationRow, than int) bool {
 	return old.NodeOrdinal != than && r.fitsAfterStop(old)
 }
 
-// freesOtherNodeSoon reports whether the update is about to stop an instance for which freesOtherNode is true.
+// freesOtherNodeSoon reports whether the update is about to stop an instance, and so makes room on a node other than
+// the given one.
 func (r *request) freesOtherNodeSoon(slots []slot, than int) bool {
 	return slices.ContainsFunc(slots, func(s slot) bool {
 		if s.isUpdating() {
 			return r.freesOtherNode(s.last, than)
 		}
-		return s.next == slotStopping && s.beside != nil && r.freesOtherNode(s.beside, than)
+		secondInstanceStops := s.next == slotStopping && s.beside != nil
+		return secondInstanceStops && r.freesOtherNode(s.beside, than)
 	})
 }
 
@@ -71,9 +74,10 @@ type Crowding struct {
 	Node, Other string // names
 }
 
-// Crowded finds such tasks, in the order of their jobs. That happens if there was no other node with room when they
-// were placed. It leaves out previews, the jobs that are being deployed or run together, and the tasks that data ties
-// to a node.
+// Crowded returns the tasks whose instances all run on one node, although another node has room for one. This happens
+// if no other node had room when the instances were placed. The result is in the order of the jobs.
+//
+// It skips previews, jobs that are being deployed, jobs that run together, and tasks with bound volumes.
 func Crowded(s Cluster, o Options) (found []Crowding) {
 	var v *view
 	for job := range s.Jobs() {
@@ -83,7 +87,8 @@ func Crowded(s Cluster, o Options) (found []Crowding) {
 		if d := s.Deployment(job.Name); d != nil && d.Status.Active() {
 			continue
 		}
-		if job.Priority == api.MinPriority && len(s.Previews()) > 0 { // It can't preempt the previews.
+		// The view below counts the room of previews as free, but a job of the lowest priority can't preempt them.
+		if job.Priority == api.MinPriority && len(s.Previews()) > 0 {
 			continue
 		}
 		for _, t := range job.Tasks {
@@ -96,9 +101,18 @@ func Crowded(s Cluster, o Options) (found []Crowding) {
 			}
 			r := newRequest(v, job, t)
 			r.count(slices.Collect(s.JobRows(job.Name)), nil)
-			if other := r.forSlot(uint32(t.Count - 1)).otherNode(node); other >= 0 && !v.nodes[node].Evicts(job.Type) {
-				found = append(found, Crowding{job.Name, t.Name, t.Count, v.nodes[node].Name, v.nodes[other].Name})
+			lastSlot := uint32(t.Count - 1)
+			other := r.forSlot(lastSlot).otherNode(node)
+			if other < 0 || v.nodes[node].Evicts(job.Type) {
+				continue
 			}
+			found = append(found, Crowding{
+				Job:       job.Name,
+				Task:      t.Name,
+				Instances: t.Count,
+				Node:      v.nodes[node].Name,
+				Other:     v.nodes[other].Name,
+			})
 		}
 	}
 	return found
@@ -120,7 +134,8 @@ func viewWithoutPreviews(s Cluster, o Options) *view {
 	return v
 }
 
-// onlyNode returns the node of a task that has several instances, all current and on that node. Otherwise, it is -1.
+// onlyNode returns the node that runs all instances of a task. It returns -1 unless the task has several instances,
+// and all are placed and have the current version. It also returns -1 for a task with bound volumes.
 func onlyNode(s State, job *api.Job, t *api.Task) int {
 	if t.Count < 2 || len(job.BoundVolumes(t)) > 0 {
 		return -1

@@ -10,11 +10,11 @@ import (
 // startCanaries starts canaries alongside instances of the previous version. Instances that must migrate off their
 // nodes are skipped, because a slot cannot have both a canary and a replacement on another node.
 func (c *reconciler) startCanaries(r *request, slots []slot, p *updateProgress, canaries int) {
-	stays := func(places []int) []int {
-		return slices.DeleteFunc(slices.Clone(places), func(i int) bool { return c.evicting(slots[i].last) != nil })
+	notDraining := func(indexes []int) []int {
+		return slices.DeleteFunc(slices.Clone(indexes), func(i int) bool { return c.evicting(slots[i].last) != nil })
 	}
 	missing := min(canaries, len(slots)) - p.current
-	next := firstFree(missing, 0, stays(p.healthy), stays(p.unhealthy))
+	next := firstFree(missing, 0, notDraining(p.healthy), notDraining(p.unhealthy))
 	rest := c.startSuccessors(r, slots, next, true)
 	if len(rest) > 0 && !c.displacePreviews(r, &slots[rest[0]]) {
 		c.explainNoRoomForBoth(r, slots, next, rest, "canary")

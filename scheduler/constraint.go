@@ -40,7 +40,8 @@ func (r *request) requireConstraint(c api.Constraint) {
 func Allows(j *api.Job, t *api.Task) func(*api.Node) bool {
 	var tests []func(*api.Node) bool
 	for _, c := range t.Constraints {
-		if match, err := newMatcher(c.Operator, c.Value); err == nil { // distinct_hosts is no test of one node
+		// newMatcher rejects distinct_hosts. That constraint is skipped, because it doesn't depend on the node alone.
+		if match, err := newMatcher(c.Operator, c.Value); err == nil {
 			tests = append(tests, attributeTest(c.Attribute, match))
 		}
 	}
@@ -53,7 +54,12 @@ func Allows(j *api.Job, t *api.Task) func(*api.Node) bool {
 		if !n.Drivers[t.Driver].Detected || !n.Access.AllowsDriver(j.Namespace(), t.Driver) {
 			return false
 		}
-		return !slices.ContainsFunc(tests, func(passes func(*api.Node) bool) bool { return !passes(n) })
+		for _, passes := range tests {
+			if !passes(n) {
+				return false
+			}
+		}
+		return true
 	}
 }
 
@@ -64,7 +70,10 @@ func attributeTest(attribute string, match matcher) func(*api.Node) bool {
 // conditionKey returns a key that uniquely identifies an attribute condition.
 func conditionKey(attribute, operator, operand string) string {
 	key := make([]byte, 0, len(attribute)+len(operator)+len(operand)+8)
-	key = append(append(append(strconv.AppendQuote(key, attribute), ' '), operator...), ' ')
+	key = strconv.AppendQuote(key, attribute)
+	key = append(key, ' ')
+	key = append(key, operator...)
+	key = append(key, ' ')
 	return string(strconv.AppendQuote(key, operand))
 }
 
@@ -83,8 +92,9 @@ func newMatcher(operator, operand string) (matcher, error) {
 	case api.OpIsSet:
 		return func(_ string, set bool) bool { return set }, nil
 	case api.OpLess, api.OpLessEqual, api.OpGreater, api.OpGreaterEqual:
-		return func(value string, set bool) bool { return set && satisfies(operator, compareValues(value, operand)) },
-			nil
+		return func(value string, set bool) bool {
+			return set && satisfies(operator, compareValues(value, operand))
+		}, nil
 	case api.OpSetContains:
 		wanted := splitList(operand)
 		return func(value string, set bool) bool { return set && containsAll(splitList(value), wanted) }, nil
@@ -187,10 +197,13 @@ func looseVersion(text string) (func(value string) bool, error) {
 	exact := slices.ContainsFunc(wanted, (*version.Constraint).Prerelease)
 	return func(value string) bool {
 		v, err := version.NewVersion(value)
-		if err == nil && !exact {
+		if err != nil {
+			return false
+		}
+		if !exact {
 			v = v.Core()
 		}
-		return err == nil && wanted.Check(v)
+		return wanted.Check(v)
 	}, nil
 }
 
@@ -201,16 +214,17 @@ func semverRange(text string) (func(value string) bool, error) {
 		operator string
 		version  *version.Version
 	}
+	operators := []string{api.OpEqual, api.OpNotEqual, api.OpLess, api.OpLessEqual, api.OpGreater, api.OpGreaterEqual}
 	var bounds []bound
 	for _, part := range splitList(text) {
-		operator := part[:len(part)-len(strings.TrimLeft(part, "=!<>"))]
-		v, err := version.NewSemver(strings.TrimSpace(part[len(operator):]))
+		operand := strings.TrimLeft(part, "=!<>")
+		operator := strings.TrimSuffix(part, operand)
+		v, err := version.NewSemver(strings.TrimSpace(operand))
 		if err != nil {
 			return nil, fmt.Errorf("%q: %w", part, err)
 		}
 		b := bound{cmp.Or(operator, api.OpEqual), v}
-		if !slices.Contains([]string{api.OpEqual, api.OpNotEqual, api.OpLess, api.OpLessEqual, api.OpGreater,
-			api.OpGreaterEqual}, b.operator) {
+		if !slices.Contains(operators, b.operator) {
 			return nil, fmt.Errorf("%q: unknown operator %q", part, b.operator)
 		}
 		bounds = append(bounds, b)

@@ -10,7 +10,7 @@ type counts struct {
 	task     []int32   // the task's live instances, excluding those that are stopping
 	job      []int32   // the job's live instances, excluding those that are stopping
 	live     []int32   // the task's live instances, including those that are stopping
-	smallest []float64 // the fraction of the node that the smallest of those holds, not counting this plan
+	smallest []float64 // the fraction of the node that the smallest live instance holds; ignores this plan
 	touched  []int32   // nodes with at least one nonzero count; no duplicates
 }
 

@@ -53,7 +53,7 @@ func (c *reconciler) explainWait(t *api.Task, slots []slot, e *api.Explanation, 
 func (c *reconciler) unmetDependency(t *api.Task) wait {
 	var due time.Time
 	var first *api.Dependency
-	ready := 0 // instances that meet first
+	ready := 0 // the number of instances that meet the first unmet dependency
 	for _, d := range t.DependsOn {
 		if w := c.awaitRelease(d.Task); w.reason != "" {
 			return w
@@ -63,9 +63,10 @@ func (c *reconciler) unmetDependency(t *api.Task) wait {
 		if n >= on.Count {
 			continue
 		}
-		if why := c.neverReady(on); why != "" && d.Optional {
-			continue
-		} else if why != "" {
+		if why := c.neverReady(on); why != "" {
+			if d.Optional {
+				continue
+			}
 			return wait{failed: true, reason: reason.DependencyFailed.New(on.Name, d.Condition, why)}
 		}
 		timeout := model.DependencyDeadline(d, c.job, c.state.Deployment(c.job.Name))
@@ -103,8 +104,8 @@ func (c *reconciler) placedSince(t *api.Task, since time.Time) bool {
 // isFirstStart reports whether a slot's next instance is a fresh start and must therefore wait for dependencies. This
 // is true if there is no previous instance, the task has changed, or the job was stopped in the meantime.
 //
-// A task that may end might not survive a start without its dependencies. Even the replacement of a lost instance
-// therefore waits, as long as they can still be met.
+// A task that may end (see api.Task.MayEnd) could fail for good if it started without its dependencies. So even the
+// replacement of its lost instance waits for them, as long as they can still be met.
 func (c *reconciler) isFirstStart(r *request, last *model.AllocationRow) bool {
 	if last == nil {
 		return true
@@ -167,12 +168,10 @@ func (c *reconciler) neverReady(t *api.Task) (why api.Reason) {
 // countReady returns the number of slots in which the current version of t satisfies a dependency on it.
 func (c *reconciler) countReady(t *api.Task, d api.Dependency) (n int) {
 	r := &request{task: t}
+	ready := func(row model.AllocationRow) bool { return c.isCurrent(r, &row) && meetsDependency(&row, t, d) }
 	for slot, rows := range c.bySlot(t) {
-		if c.completed(t, uint32(slot)) {
-			n++ // A completed slot counts as ready, even if a later attempt failed.
-		} else if slices.ContainsFunc(rows, func(row model.AllocationRow) bool {
-			return c.isCurrent(r, &row) && meetsDependency(&row, t, d)
-		}) {
+		// A completed slot counts as ready, even if a later attempt failed.
+		if c.completed(t, uint32(slot)) || slices.ContainsFunc(rows, ready) {
 			n++
 		}
 	}

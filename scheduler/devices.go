@@ -103,8 +103,9 @@ func (d *devices) kindOf(group *api.DeviceGroup, byHash map[uint64][]int32) int3
 		hash += mix64(hashString(k) ^ hashString(v)<<1)
 	}
 	for _, k := range byHash[hash] {
-		if other := d.kinds[k].group; other.Type == group.Type && other.Model == group.Model &&
-			maps.Equal(other.Attributes, group.Attributes) {
+		other := d.kinds[k].group
+		sameModel := other.Type == group.Type && other.Model == group.Model
+		if sameModel && maps.Equal(other.Attributes, group.Attributes) {
 			return k
 		}
 	}
@@ -180,10 +181,9 @@ func (d *devices) take(node int, groups []api.DeviceGroup, claims []api.DeviceCl
 
 // hash returns a hash of a node's free resources. Nodes with equal free resources have the same hash.
 func (d *devices) hash(node int, free api.Resources) uint64 {
-	h := uint64(free.CPU)*0x9e3779b97f4a7c15 ^ uint64(free.Memory)
+	h := uint64(free.CPU)*goldenRatio64 ^ uint64(free.Memory)
 	for _, l := range d.leftOnNode(node) {
-		// The factor is 2^64 divided by the golden ratio. It makes the high bits depend on all input bits.
-		h = (h ^ uint64(l)) * 0x9e3779b97f4a7c15
+		h = (h ^ uint64(l)) * goldenRatio64
 	}
 	return h >> 32
 }

@@ -57,8 +57,8 @@ func Diagnose(s State, job *api.Job, task string, o Options) api.TaskDiagnosis {
 	return d
 }
 
-// demote ranks a service's soleNode behind the best other node, as placer.next does. That shows as the cost of a
-// spread. sole may be -1.
+// demote ranks a service's soleNode behind the best other node, as placer.next does. The user sees the penalty as a
+// spread cost. sole may be -1.
 func demote(nodes []api.NodeDiagnosis, sole int) {
 	if sole < 0 || nodes[sole].Score == nil {
 		return
@@ -79,8 +79,8 @@ func demote(nodes []api.NodeDiagnosis, sole int) {
 	}
 }
 
-// slotToDiagnose returns the first slot that is vacant or whose node is down or draining, falling back to slot 0. The
-// request is r, or that of the previous version if the slot is vacant and would get that.
+// slotToDiagnose returns the first slot that is vacant or whose node is down or draining, falling back to slot 0. It
+// also returns the slot's request. That is r.before if the slot would be filled with the previous version, or else r.
 func (c *reconciler) slotToDiagnose(r *request) (*request, uint32) {
 	r.before = c.previousRequest(r)
 	for n, rows := range c.bySlot(r.task) {
@@ -109,17 +109,18 @@ func (r *request) nearest(nodes []api.NodeDiagnosis) int {
 		if d := r.job.Dispatched; d != nil && d.Node != "" && d.Node != r.view.nodes[node].ID {
 			continue
 		}
-		rank := [3]float64{}
+		var failures, nonNumeric, shortfall float64
 		for f := range r.failedFilters(node) {
-			rank[0]++
-			rank[2] += f.shortfall()
+			failures++
+			shortfall += f.shortfall()
 			if !f.Kind.Numeric() {
-				rank[1]++
+				nonNumeric++
 			}
 		}
-		if rank[0] == 0 {
+		if failures == 0 {
 			return -1
 		}
+		rank := [3]float64{failures, nonNumeric, shortfall}
 		if best < 0 || slices.Compare(rank[:], bestRank[:]) < 0 {
 			best, bestRank = node, rank
 		}

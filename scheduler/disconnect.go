@@ -96,10 +96,11 @@ func (c *reconciler) describeDisconnected(t *api.Task, slots []slot) api.Reason 
 	}
 	var out []api.Reason
 	for _, n := range nodes {
-		out = append(out, reason.KeptDisconnected.New(n.Name,
-			n.Disconnection.Since.UTC().Format(time.RFC3339),
-			lostAt(n.Disconnection, t.Disconnect).UTC().Format(time.RFC3339),
-			len(names[n]), names[n][:min(3, len(names[n]))]))
+		const maxNames = 3
+		since := n.Disconnection.Since.UTC().Format(time.RFC3339)
+		until := lostAt(n.Disconnection, t.Disconnect).UTC().Format(time.RFC3339)
+		shown := names[n][:min(maxNames, len(names[n]))]
+		out = append(out, reason.KeptDisconnected.New(n.Name, since, until, len(names[n]), shown))
 	}
 	return reason.Join(out...)
 }
@@ -123,12 +124,12 @@ func (c *reconciler) reconnected(r *request, h, successor *model.AllocationRow) 
 // deferred until one of them is healthy or the deadline passes.
 func (c *reconciler) reconnect(r *request, h, successor *model.AllocationRow) {
 	node := c.view.nodes[h.NodeOrdinal]
-	// An instance can answer again while its engine is still lost.
+	// Until may still be zero, because an instance can reconnect while its node's engine is still lost.
 	due := cmp.Or(node.Disconnection.Until, time.Unix(0, c.options.Now)).Add(r.task.Update.HealthyDeadline)
 	original, replacement := c.contender(h), c.contender(successor)
 	reconcile := r.task.Disconnect.Reconcile
 	if original.healthy != replacement.healthy {
-		reconcile = ""
+		reconcile = "" // Health decides, so the reason must not name the reconcile setting.
 	}
 	switch chooseOne(r.task.Disconnect.Reconcile, original, replacement, due.UnixNano() <= c.options.Now) {
 	case keepOriginal:

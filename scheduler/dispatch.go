@@ -9,7 +9,8 @@ import (
 	"cube/internal/model"
 )
 
-// Offers returns the nodes that pass all filters of a job's tasks except for their size, in the order of their IDs.
+// Offers returns the nodes that pass all filters of a job's tasks, sorted by ID. It doesn't check whether the nodes
+// have enough CPU, memory and disk space.
 func Offers(s State, job *api.Job, o Options) []api.Offer {
 	b := &batch{state: s, options: o, view: newView(s, o), plan: &model.Plan{}}
 	for _, e := range reserved(s, nil) {
@@ -50,6 +51,7 @@ func (r *request) requireChosenNode() {
 	r.allowed.intersect(r.addFixedSet("chosen "+id, f, only, func(n *api.Node) api.Reason { return value(n.Name) }))
 }
 
+// chosenNodeRecheck is how often a waiting run checks whether its chosen node still exists.
 const chosenNodeRecheck = 5 * time.Minute
 
 // limitWait ends a run that has no instance and can't get one, once api.DispatchRequest.Wait has passed or its chosen
@@ -72,13 +74,13 @@ func (c *reconciler) limitWait() {
 			since = ended
 		}
 	}
-	lacksRoom := slices.IndexFunc(p.Explanations, func(e api.Explanation) bool {
+	unplaced := slices.IndexFunc(p.Explanations, func(e api.Explanation) bool {
 		return e.NoNodeFits() || reason.Has(e.Note, reason.NoNodes)
 	})
 	why := reason.RunGaveUp.New(d.Wait)
 	due := since.Add(d.Wait)
 	switch {
-	case lacksRoom < 0:
+	case unplaced < 0:
 		return
 	case d.Node != "" && c.view.node(d.Node) == nil:
 		why = reason.RunNodeRemoved.New()
@@ -91,7 +93,7 @@ func (c *reconciler) limitWait() {
 		c.wake(due)
 		return
 	}
-	e, _ := c.addNote(c.job.Task(p.Explanations[lacksRoom].Task), why)
+	e, _ := c.addNote(c.job.Task(p.Explanations[unplaced].Task), why)
 	e.GaveUp = true
 	p.Status = api.EvalComplete
 	p.WakeAt = 0

@@ -13,8 +13,8 @@ import (
 // turn costs a plan, so filling a whole cluster takes at most about a hundred.
 const turnSize = 0.01
 
-// maxNodeWeight is how many median nodes one node counts for at most. Nodes report their own size, and one that claimed
-// to be huge would make every share look like nothing.
+// maxNodeWeight caps the size of a node, as a multiple of the median size. Nodes report their own size. Without the
+// cap, a node that claims to be huge would bring every namespace's share close to zero.
 const maxNodeWeight = 10
 
 // resource is something that namespaces have a share of: CPU, memory, disk space, or one type of device.
@@ -86,13 +86,14 @@ type fairShares struct {
 
 // takeTurns reorders the evaluations within each priority by their namespaces' shares.
 func takeTurns(s State, ordered []*api.Evaluation, usage func(api.Root) model.Reserved) (f fairShares) {
-	if usage == nil || !slices.ContainsFunc(ordered, func(e *api.Evaluation) bool {
+	differsFromFirst := func(e *api.Evaluation) bool {
 		return api.RootNamespaceOf(e.Job) != api.RootNamespaceOf(ordered[0].Job)
-	}) {
+	}
+	if usage == nil || !slices.ContainsFunc(ordered, differsFromFirst) {
 		return f
 	}
 	f.capacity = sharedCapacity(s)
-	const outOfTurn = -1
+	const outOfTurn = -1 // sorts before every real share
 	shares := make(map[api.ID]float64, len(ordered))
 	for _, e := range ordered {
 		namespace := api.RootNamespaceOf(e.Job)
@@ -108,6 +109,7 @@ func takeTurns(s State, ordered []*api.Evaluation, usage func(api.Root) model.Re
 	slices.SortStableFunc(ordered, func(x, y *api.Evaluation) int {
 		return cmp.Or(cmp.Compare(y.Priority, x.Priority), cmp.Compare(shares[x.ID], shares[y.ID]))
 	})
+	// A job's turn ends when its namespace is turnSize ahead of the next namespace with the same priority.
 	ceiling := math.Inf(1)
 	for i := len(ordered) - 2; i >= 0; i-- {
 		e, next := ordered[i], ordered[i+1]
@@ -122,9 +124,9 @@ func takeTurns(s State, ordered []*api.Evaluation, usage func(api.Root) model.Re
 	return f
 }
 
-// roomMade returns for how many instances a job has made room, by preempting others or by stopping its own in order to
-// replace them. That room is not up for sharing: otherwise, updating a database in a full cluster would give its place
-// away.
+// roomMade returns the number of instances for which a job has made room. A job makes room by preempting other jobs, or
+// by stopping its own instances to replace them. The job may use that room out of turn. Otherwise, a database in a full
+// cluster could lose its place to another namespace during an update.
 func roomMade(s State, e *api.Evaluation) int {
 	job := s.Job(e.Job)
 	if job == nil {
@@ -173,7 +175,8 @@ func (f *fairShares) charge(job string, held api.Resources, devices []api.Device
 
 // turnIsOver reports whether the job has to let another namespace go first.
 func (f *fairShares) turnIsOver(job string) bool {
-	if f.ahead[job] < 0 { // Ending at zero would cost a plan for each job that only replaces its instances.
+	// The turn ends below zero, not at zero. Otherwise, every job that only replaces its instances would end the plan.
+	if f.ahead[job] < 0 {
 		return true
 	}
 	ceiling, ok := f.ceilings[job]

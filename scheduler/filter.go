@@ -63,7 +63,7 @@ func (r *request) requireDatacenter() {
 func (r *request) requireDriver() {
 	need := api.DriverNeedOf(r.job.Namespace(), r.task)
 	key, lacks := "driver "+need.Driver+" "+need.Namespace+" "+need.Value, need.Lacks
-	// A console may be the only way to delete a task's files.
+	// A console may start on a full disk, because it may be the only way to delete the task's files.
 	if r.job.IsConsole() && hasFilesOnNode(r.task) {
 		key += " on a full disk"
 		lacks = func(n *api.Node) api.Reason { return need.Lacks(withRoom(n, need.Driver)) }
@@ -151,7 +151,16 @@ func (r *request) fits(node int) bool {
 
 // passesOthers reports whether the node passes the filters that are not fixed. It ignores resources.
 func (r *request) passesOthers(node int) bool {
-	return !slices.ContainsFunc(r.others, func(f filter) bool { return !f.passes(node) })
+	return passesAll(r.others, node)
+}
+
+func passesAll(filters []filter, node int) bool {
+	for i := range filters {
+		if !filters[i].passes(node) {
+			return false
+		}
+	}
+	return true
 }
 
 // canStayOn reports whether an existing instance may remain on the given node.

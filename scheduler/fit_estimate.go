@@ -158,8 +158,7 @@ func (p *fitEstimate) estimate(node int, cpu, memory int64, left []int16) {
 				free++
 				continue
 			}
-			for s, share := 0, int16(assumedStep); s < assumedShares && l >= share; s, share = s+1,
-				share+assumedStep {
+			for s := 0; s < assumedShares && int(l) >= (s+1)*assumedStep; s++ {
 				shares[s] += int64(l)
 			}
 		}

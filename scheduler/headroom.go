@@ -87,7 +87,7 @@ func (r *Headroom) Suffices(wants []Demand, without int) bool {
 			continue
 		}
 		if len(w.Task.LockedDirectories()) > 0 {
-			return false // It waits for its lost node.
+			return false // The lost node would keep the write lock, so the replacement has to wait.
 		}
 		if len(w.Job.BoundVolumes(w.Task))+len(w.Job.BoundHostPaths(w.Task, nil)) > 0 {
 			// Volumes tie instances to specific nodes, but this check assumes that all of a task's instances can use
@@ -151,8 +151,9 @@ func (r *Headroom) cannotFill(t *taskRoom, load api.Resources, others, ports, wi
 func fillable(spare, load api.Resources, ceiling float64) float64 {
 	part := ceiling
 	for _, of := range [3][2]int64{{spare.CPU, load.CPU}, {spare.Memory, load.Memory}, {spare.Disk, load.Disk}} {
-		if of[1] > 0 && of[0] < of[1] { // Only consider resources that the load is large enough to exhaust.
-			part = min(part, float64(of[0]+1)/float64(of[1]))
+		free, needed := of[0], of[1]
+		if needed > 0 && free < needed { // Only consider resources that the load is large enough to exhaust.
+			part = min(part, float64(free+1)/float64(needed))
 		}
 	}
 	return part

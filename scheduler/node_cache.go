@@ -46,10 +46,15 @@ type column struct {
 
 func newNodeCache(nodes []*api.Node) nodeCache {
 	size := len(nodes)
-	f := nodeCache{nodes: nodes, hash: make([]uint64, size), total: make([]api.Resources, size),
-		perCPU:    make([]float64, size),
-		perMemory: make([]float64, size), conditions: newLRU[*condition](maxConditions),
-		columns: newLRU[*column](maxColumns)}
+	f := nodeCache{
+		nodes:      nodes,
+		hash:       make([]uint64, size),
+		total:      make([]api.Resources, size),
+		perCPU:     make([]float64, size),
+		perMemory:  make([]float64, size),
+		conditions: newLRU[*condition](maxConditions),
+		columns:    newLRU[*column](maxColumns),
+	}
 	for i, n := range nodes {
 		f.hash[i] = hashString(n.ID)
 		f.measure(i)
@@ -69,7 +74,8 @@ func (f *nodeCache) measure(i int) {
 func (f *nodeCache) replace(i int, n *api.Node) bool {
 	old := f.nodes[i]
 	f.replaced++
-	if f.replaced > 4*len(f.nodes)+100 {
+	maxReplaced := 4*len(f.nodes) + 100
+	if f.replaced > maxReplaced {
 		return false
 	}
 	if old.ID != n.ID || !slices.EqualFunc(old.Devices, n.Devices, api.DeviceGroup.Equal) {

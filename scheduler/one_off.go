@@ -101,7 +101,7 @@ func (c *reconciler) awaitRelease(task string) wait {
 	return wait{reason: reason.AwaitRelease.New(owner)}
 }
 
-// heldByRelease reports whether the task's update waits for a release step, or that of a dependency does.
+// heldByRelease reports whether the task or one of its dependencies waits for a release step.
 func (c *reconciler) heldByRelease(t *api.Task) bool {
 	return c.job.Held() && slices.ContainsFunc(c.job.WithDependencies(t.Name), func(task string) bool {
 		return c.job.HeldBy(task) != ""

@@ -8,7 +8,8 @@ import (
 	"cube/internal/model"
 )
 
-// queueRecheck only keeps the evaluation open. The end of an instance wakes it.
+// queueRecheck is long, because its timer only keeps the evaluation open. The evaluation runs again as soon as an
+// instance ends.
 const queueRecheck = time.Hour
 
 // limitParallel keeps the vacant slots beyond api.Task.Parallel empty. They are meant to wait, so they get no

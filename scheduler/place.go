@@ -12,7 +12,9 @@ import (
 // place fills vacant slots in ascending order and marks them slotStarting. It returns an explanation if any instances
 // are still missing, and nil otherwise.
 func (c *reconciler) place(r *request, slots []slot) *api.Explanation {
-	wanted, vacant, waiting, later, failed := len(slots), 0, 0, 0, []uint32(nil)
+	wanted := len(slots)
+	var vacant, waiting, later int
+	var failed []uint32
 	for _, s := range slots {
 		switch s.state {
 		case slotVacant, slotPrevious:
@@ -85,7 +87,8 @@ func (c *reconciler) makeRoom(r *request, slots []slot, e *api.Explanation) {
 	c.unplaced = append(c.unplaced, as.forSlot(first.number))
 }
 
-// preemptForSlots makes room for r in the slots that fill has left in the given state. r may be nil if there are none.
+// preemptForSlots makes room for the slots that are still in the given state after fill. r may be nil if there are no
+// such slots.
 func (c *reconciler) preemptForSlots(r *request, slots []slot, vacant slotState, e *api.Explanation) {
 	var left []uint32
 	for i := range slots {
@@ -145,6 +148,7 @@ func (c *reconciler) fill(r *request, slots []slot, vacant slotState) (placed in
 			break
 		}
 		if c.awaitsSecondNode(r, s) {
+			// Count the slot as placed, so that the caller doesn't make room for it a second time.
 			s.state = slotIgnored
 			placed++
 			continue

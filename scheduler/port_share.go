@@ -2,8 +2,8 @@ package scheduler
 
 import "cube/api"
 
-// plentyOfPorts is the number of ports in use up to which every namespace can have maxCountedPorts more. Below it,
-// there is no need to find out who holds them.
+// plentyOfPorts is a threshold for the ports in use on a node. Up to it, every namespace may take maxCountedPorts more
+// ports, so portShare doesn't have to find out who holds them.
 const plentyOfPorts = dynamicPorts*4/5 - maxCountedPorts
 
 // portShares counts the dynamic ports in use on the nodes that a batch has tried. The zero value is ready to use.
@@ -14,7 +14,7 @@ type portShares struct {
 
 type nodePorts struct {
 	held, planned int
-	attributed    bool
+	attributed    bool // attributePorts has counted the held ports by namespace
 }
 
 type portHolder struct {
@@ -36,7 +36,9 @@ func inDynamicRange(p api.Port) int {
 	if p.Static == 0 {
 		return 1
 	}
-	return max(0, min(p.Static+max(p.Count, 1), api.MaxDynamicPort+1)-max(p.Static, api.MinDynamicPort))
+	end := min(p.Static+max(p.Count, 1), api.MaxDynamicPort+1)
+	start := max(p.Static, api.MinDynamicPort)
+	return max(0, end-start)
 }
 
 // attributePorts counts the dynamic ports that each namespace holds on a node.
@@ -76,6 +78,7 @@ func (r *request) portShare(node int) int {
 	if namespace == api.DefaultNamespace && own == total {
 		return dynamicPorts
 	}
+	// This is the largest x for which own + x <= 4 * (dynamicPorts - total - x).
 	return max(0, (4*(dynamicPorts-total)-own)/5)
 }
 

@@ -36,17 +36,20 @@ func (r *request) requirePort(p api.Port) {
 				return reason.PortEdge.New()
 			}
 			port := r.view.firstTaken(node, p)
-			if wait := r.view.state.Quarantine(node, port); wait > 0 {
-				if holder := r.view.state.PortHolder(node, port); holder != "" {
-					if _, job, ok := reason.PortHolder.Parse(holder); !ok ||
-						model.NameSeenBy(r.job.Name, job) == model.HiddenName {
-						holder = reason.PortHeld.New()
-					}
-					return reason.PortRetry.New(holder, wait)
-				}
+			wait := r.view.state.Quarantine(node, port)
+			if wait <= 0 {
+				return cmp.Or(r.view.taken[nodePort{node, port}], reason.PortHeld).New()
+			}
+			holder := r.view.state.PortHolder(node, port)
+			if holder == "" {
 				return reason.PortForeign.New(wait)
 			}
-			return cmp.Or(r.view.taken[nodePort{node, port}], reason.PortHeld).New()
+			_, job, ok := reason.PortHolder.Parse(holder)
+			mayNameHolder := ok && model.NameSeenBy(r.job.Name, job) != model.HiddenName
+			if !mayNameHolder {
+				holder = reason.PortHeld.New()
+			}
+			return reason.PortRetry.New(holder, wait)
 		},
 	})
 }
@@ -78,7 +81,7 @@ func (v *view) bind(node int, ports []api.Port) (bindings []api.PortBinding, ok 
 	bindings = make([]api.PortBinding, len(ports))
 	cursor := v.portCursor[node]
 	if cursor == 0 {
-		cursor = 1 + int32(mix64(v.hash[node]^v.base*0x9e3779b97f4a7c15)%dynamicPorts)
+		cursor = 1 + int32(mix64(v.hash[node]^v.base*goldenRatio64)%dynamicPorts)
 	}
 	for i, p := range ports {
 		host := p.Static
@@ -101,6 +104,7 @@ func (v *view) bind(node int, ports []api.Port) (bindings []api.PortBinding, ok 
 // search scans for a free dynamic port, starting at cursor, wrapping around and skipping the instance's own ports. It
 // returns the port, or 0 if none is free, and the updated cursor.
 func (v *view) search(node int, cursor int32, own []api.Port, bound []api.PortBinding) (port int, next int32) {
+	// The first round skips the well-known ports. The second round tries only those.
 	for tried := range 2 * dynamicPorts {
 		port = api.MinDynamicPort - 1 + int(cursor)
 		cursor = cursor%dynamicPorts + 1

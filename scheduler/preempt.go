@@ -33,7 +33,8 @@ func (c *reconciler) preempt(r *request, vacant int, nodes func(i int) iter.Seq[
 	e.Note = reason.Join(e.Note, room.report())
 }
 
-// For preemption, previews rank below every priority, and onlyPreviews is the priority that only outranks them.
+// These priorities are only used for preemption. Previews have previewRank, which is below the priority of every job.
+// A job that preempts with the priority onlyPreviews stops previews and nothing else.
 const (
 	previewRank  = -preempt.Gap
 	onlyPreviews = 0
@@ -49,13 +50,15 @@ func (c *reconciler) outranksPreviews() bool {
 	return len(c.state.Previews()) > 0 && !c.job.IsPreview() && c.job.Priority > api.MinPriority
 }
 
-// displacePreviews makes room for another instance in a slot. It reports whether that room is on its way.
+// displacePreviews stops previews to make room for another instance in a slot. It reports whether there will be enough
+// room.
 func (c *reconciler) displacePreviews(r *request, s *slot) bool {
 	if c.full || !c.outranksPreviews() || !c.withinQuota(r, s) {
 		return false
 	}
 	own := r.forSlot(s.number)
-	nodes := slices.DeleteFunc(slices.Collect(r.preemptible(own.feasibleNodes())), func(node int) bool {
+	candidates := slices.Collect(r.preemptible(own.feasibleNodes()))
+	nodes := slices.DeleteFunc(candidates, func(node int) bool {
 		if own.fits(node) {
 			return true
 		}
@@ -135,7 +138,8 @@ func (m *roomMaker) reserve(ask api.Resources, nodes iter.Seq[int]) (node int, o
 	return node, true
 }
 
-// report adds what the job is waiting for to its messages, and returns it. That is "" if nothing was reserved.
+// report adds a note to the job's messages that says what the job is waiting for. It returns the note, or "" if nothing
+// was reserved.
 func (m *roomMaker) report() api.Reason {
 	if m.reserved == 0 {
 		return ""
@@ -151,7 +155,8 @@ func (m *roomMaker) report() api.Reason {
 // Preempting returns the reason for preempting the named instances. Long lists of names are truncated. The room
 // argument is the number of new instances that will fit as a result, and is omitted from the reason if it is 0.
 func Preempting(room int, names []string) api.Reason {
-	return reason.Preempting.New(room, len(names), names[:min(5, len(names))])
+	const maxNames = 5
+	return reason.Preempting.New(room, len(names), names[:min(maxNames, len(names))])
 }
 
 // preemptible yields the nodes that pass all non-resource filters.

@@ -108,6 +108,7 @@ func (k *ranking) candidate(node int) candidate {
 	return candidate{k.score(node), k.tie(node), int32(node)}
 }
 
+// tie returns candidate.tie. The top 16 bits hold the job's instance count on the node, and the rest hold the hash.
 func (k *ranking) tie(node int) uint64 {
 	v := k.request.view
 	return uint64(v.counts.job[node])<<48 | mix64(v.hash[node]^k.request.seed)>>16
@@ -308,6 +309,9 @@ func siftDown[T any](h []T, i int, better func(a, b T) bool) {
 		i = best
 	}
 }
+
+// goldenRatio64 is 2^64 divided by the golden ratio. Multiplying by it makes the high bits depend on all input bits.
+const goldenRatio64 = 0x9e3779b97f4a7c15
 
 // hashString returns the FNV-1a hash of s, finalized with mix64. The result is stable across machines and Go versions.
 func hashString(s string) uint64 {

@@ -107,7 +107,8 @@ func (k *ranking) rate(node int) float64 {
 	if !k.request.fits(node) {
 		return math.NaN()
 	}
-	if score := k.score(node); score == score {
+	// NaN would mean that the instance doesn't fit, so an undefined score becomes the lowest one.
+	if score := k.score(node); !math.IsNaN(score) {
 		return score
 	}
 	return math.Inf(-1)

@@ -113,8 +113,8 @@ func (a *scores) spreadCost(values func(i int) int32) (sum float64) {
 }
 
 // bestFor returns the best move for an instance on the given node. The gain is 0 if no other node is better, or if the
-// move would not improve the cluster as a whole. Giving a service its second node is always worth a move, and no gain
-// is worth taking that away.
+// move would not improve the cluster as a whole. If all instances of a service run on one node, a move to a second
+// node is always made. A move that would put them all on one node is never made.
 func (h *search) bestFor(t *movableTask, a *scores, k *ranking, fronts []front, from int) (o option) {
 	h.remove(a, from, 1)
 	defer h.remove(a, from, -1)

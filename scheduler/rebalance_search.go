@@ -47,7 +47,8 @@ const maxPasses = 16
 // Rebalance proposes moves, up to the given limit, that each improve an instance's score by at least minGain points. An
 // instance moves to the node that the scheduler would choose for it now, taking earlier moves into account.
 //
-// A service whose instances share one node gets a second one in any case, and no move takes that away.
+// If all instances of a service run on one node, one of them moves to a second node, whatever the gain. No move puts
+// all instances of a service on one node.
 //
 // Every other move must also improve a cluster-wide metric (see clusterGain), so repeated rebalances cannot oscillate.
 // If More is false, the cluster is balanced after these moves.
@@ -122,9 +123,9 @@ type location struct {
 type option struct {
 	instance, to int // instance is -1 if there is no move
 	gain         float64
-	why          [3]float64
-	separates    bool // the move gives a service its second node, so the gain doesn't matter
-	again        bool // set if an instance already moved by this plan would benefit from another move
+	why          [3]float64 // the parts of the gain: algorithm, affinity and spread
+	separates    bool       // the move gives a service its second node, so the gain doesn't matter
+	again        bool       // set if an instance already moved by this plan would benefit from another move
 }
 
 // run plans moves greedily until none is worthwhile or the limit is reached. Each move can change the gain of the
@@ -199,8 +200,8 @@ func (h *search) describeGain(t *movableTask) api.Reason {
 		return reason.Separates.New()
 	}
 	var parts []string
-	for i, name := range [3]string{cmp.Or(t.job.Scheduler, h.options.Algorithm, api.DefaultAlgorithm), "affinity",
-		"spread"} {
+	algorithm := cmp.Or(t.job.Scheduler, h.options.Algorithm, api.DefaultAlgorithm)
+	for i, name := range [3]string{algorithm, "affinity", "spread"} {
 		if points := math.Round(100 * t.best.why[i]); points != 0 {
 			parts = append(parts, name, strconv.Itoa(int(points)))
 		}
@@ -279,8 +280,8 @@ func (h *search) unsettled(job *api.Job, rows []model.AllocationRow) api.Reason 
 	return ""
 }
 
-// rotates reports whether the job takes the nodes in turn. Then none is better than another, and an instance only moves
-// to give its service a second node.
+// rotates reports whether the job uses round-robin. For such a job, no node is better than another. Its instances only
+// move to give a service a second node.
 func (h *search) rotates(job *api.Job) bool {
 	return cmp.Or(job.Scheduler, h.options.Algorithm) == api.AlgorithmRoundRobin
 }

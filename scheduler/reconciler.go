@@ -127,11 +127,13 @@ func panicReason(value any) api.Reason {
 	var pcs [32]uintptr
 	frames := runtime.CallersFrames(pcs[:runtime.Callers(2, pcs[:])])
 	var where []string
-	for len(where) < 4 {
+	const maxFrames = 4
+	for len(where) < maxFrames {
 		f, more := frames.Next()
 		if !strings.HasPrefix(f.Function, "runtime.") && !strings.Contains(f.Function, ".attempt.") {
-			where = append(where, fmt.Sprintf("%s %s:%d", f.Function[strings.LastIndexByte(f.Function, '/')+1:],
-				f.File[strings.LastIndexByte(f.File, '/')+1:], f.Line))
+			function := f.Function[strings.LastIndexByte(f.Function, '/')+1:]
+			file := f.File[strings.LastIndexByte(f.File, '/')+1:]
+			where = append(where, fmt.Sprintf("%s %s:%d", function, file, f.Line))
 		}
 		if !more {
 			break

@@ -64,16 +64,15 @@ func (r *request) failedFilters(node int) iter.Seq[refusal] {
 					if f.amount != nil {
 						ask, free = f.amount(node)
 					}
-					if !yield(
-						refusal{
-							rank:   rank,
-							Filter: f.Filter,
-							wanted: f.wanted,
-							seen:   f.seen(node),
-							ask:    ask,
-							free:   free,
-						},
-					) {
+					refused := refusal{
+						rank:   rank,
+						Filter: f.Filter,
+						wanted: f.wanted,
+						seen:   f.seen(node),
+						ask:    ask,
+						free:   free,
+					}
+					if !yield(refused) {
 						return
 					}
 				}

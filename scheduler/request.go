@@ -48,6 +48,7 @@ type request struct {
 
 func newRequest(v *view, job *api.Job, t *api.Task) *request {
 	r := &request{view: v, job: job, task: t, seed: hashString(job.Name), allowed: newBitmap(len(v.nodes))}
+	// Start with all nodes: set every bit, then clear the bits after the last node.
 	for i := range r.allowed {
 		r.allowed[i] = ^uint64(0)
 	}
@@ -99,7 +100,10 @@ func (r *request) canReplace(old *model.AllocationRow) bool {
 	if r.fitsAfterStop(old) {
 		return true
 	}
-	for node := 0; node < len(r.view.nodes) && !r.job.Type.EveryNode(); node++ {
+	if r.job.Type.EveryNode() {
+		return false // The slot is tied to its node.
+	}
+	for node := range r.view.nodes {
 		if r.feasible.has(node) && r.fits(node) {
 			return true
 		}

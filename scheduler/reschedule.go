@@ -23,8 +23,8 @@ func (r *retry) avoid(v *view) []int32 {
 	}
 	var out []int32
 	for _, id := range r.failed {
+		// Skip nodes that have since been removed.
 		if node := v.ordinal(id); node < len(v.nodes) && v.nodes[node].ID == id {
-			// Skip nodes that have since been removed.
 			out = append(out, int32(node))
 		}
 	}
@@ -34,7 +34,7 @@ func (r *retry) avoid(v *view) []int32 {
 // scheduleRetry finds the earliest retry among the task's slots, schedules an evaluation for it, and returns the retry.
 func (c *reconciler) scheduleRetry(t *api.Task, slots []slot) *api.Retry {
 	var first *slot
-	more := -1
+	more := -1 // the number of retries besides the first
 	for i := range slots {
 		if s := &slots[i]; s.state == slotRetry {
 			more++

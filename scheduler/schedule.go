@@ -200,8 +200,10 @@ func (b *batch) attempt(e *api.Evaluation) (result model.JobPlan) {
 		}
 		b.applied = 0
 	}
-	for ; b.applied < len(b.reserved) && b.reserved[b.applied].Priority >= e.Priority; b.applied++ {
-		b.applyReservations(b.reserved[b.applied].Job, b.reserved[b.applied].Reservations)
+	for b.applied < len(b.reserved) && b.reserved[b.applied].Priority >= e.Priority {
+		other := b.reserved[b.applied]
+		b.applyReservations(other.Job, other.Reservations)
+		b.applied++
 	}
 	return b.process(e)
 }

@@ -72,6 +72,7 @@ func (r *request) spreadOut(node int) float64 {
 	v := r.view
 	own := v.counts.task[node]
 	others := min(v.counts.job[node]-own, 15)
+	// The factors keep each term below one step of the term before it, so that it only breaks ties.
 	return -float64(own) - (float64(others)+r.fullWithoutLeaving(node)*0.999)/16
 }
 
@@ -79,7 +80,8 @@ func (r *request) spreadOut(node int) float64 {
 const stayBonus = 1e-9
 
 // fullWithoutLeaving returns the fraction of the node's capacity that stays reserved once the task's outgoing instances
-// are gone. If those counted, each would drive its successor to another node, which may have to get the whole image.
+// are gone. If they were counted, each would push its successor to another node, which may have to pull the whole
+// image.
 func (r *request) fullWithoutLeaving(node int) float64 {
 	v := r.view
 	full := (v.cpu[node] + v.memory[node]) / 2
@@ -140,9 +142,9 @@ func (r *request) withAffinities(base scoring) scoring {
 		if err != nil {
 			continue // no node matches an invalid affinity
 		}
-		affinities = append(affinities, affinity{r.view.set(conditionKey(a.Attribute, a.Operator, a.Value),
-			attributeTest(a.Attribute, match)),
-			float64(a.Weight) * affinityUnit})
+		key := conditionKey(a.Attribute, a.Operator, a.Value)
+		nodes := r.view.set(key, attributeTest(a.Attribute, match))
+		affinities = append(affinities, affinity{nodes, float64(a.Weight) * affinityUnit})
 	}
 	if len(affinities) == 0 {
 		return base

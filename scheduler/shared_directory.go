@@ -17,8 +17,8 @@ func (r *request) requireSharedDirectory(m api.VolumeRequest) {
 		func(n *api.Node) api.Reason { return n.LacksSharedDirectory(job, &m) })
 }
 
-// awaitedLock returns the lock that a new instance has to wait for, or nil. This is not among the filters, because
-// updates and drains ask those whether an instance would fit once its predecessor has stopped.
+// awaitedLock returns the lock that a new instance has to wait for, or nil. The lock is not a filter. Updates and
+// drains use the filters to check whether an instance would fit after its predecessor has stopped and freed the lock.
 func (r *request) awaitedLock() *api.WriteLock {
 	for _, directory := range r.task.LockedDirectories() {
 		for _, l := range slices.Concat(r.view.state.WriteLocks(), r.view.newLocks) {

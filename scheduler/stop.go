@@ -100,8 +100,8 @@ func (c *reconciler) stopRemoved() {
 	c.stopInOrder(func(task string) bool { return c.job.Task(task) == nil && !kept[task] }, why)
 }
 
-// outlastsRelease reports whether an instance of a removed task keeps serving because a release step has yet to
-// succeed. It doesn't if it holds something exclusive, such as a volume, which the new version may need first.
+// outlastsRelease reports whether an instance of a removed task keeps serving until a pending release step succeeds. An
+// instance that holds something exclusive, such as a volume, stops at once. The new version may need that volume.
 func (c *reconciler) outlastsRelease(old *model.AllocationRow) bool {
 	if !c.job.Held() {
 		return false

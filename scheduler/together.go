@@ -12,11 +12,11 @@ import (
 // wholeJob chooses the one node of a job that runs together. The choice isn't stored: it follows from where the job's
 // instances and data are.
 type wholeJob struct {
-	c        *reconciler           // of the job, also if one of its one-off jobs is being placed
+	c        *reconciler           // the job's reconciler; for a one-off job, that of its parent
 	requests []*request            // what the job's slots need, without duplicates
 	total    api.Resources         // of all slots
 	held     map[int]api.Resources // by node; includes the one-off jobs
-	latest   *model.AllocationRow  // the newest instance, which is live if any is
+	latest   *model.AllocationRow  // the newest live instance, or else the newest that has ended
 	live     []int                 // the nodes that are up and have instances
 
 	node int // where the job belongs; -1 if no node can take it
@@ -90,8 +90,8 @@ func (w *wholeJob) add(row *model.AllocationRow) {
 	}
 }
 
-// supersedes reports whether a is a better sign than b of where the job runs: a live instance goes before one that has
-// ended, and then a newer one before an older one.
+// supersedes reports whether a shows better than b where the job runs. A live instance wins over one that has ended.
+// Otherwise, the newer instance wins.
 func supersedes(a, b *model.AllocationRow) bool {
 	if a.Live() != b.Live() {
 		return a.Live()
@@ -113,24 +113,25 @@ func (w *wholeJob) pinnedTo(family []string) (node int, ok bool) {
 	return -1, false
 }
 
-// mustLeave reports whether the node is being drained, is ruled out by a task, or no longer has the job's data. A lack
-// of room is no reason, because a move stops every task.
+// mustLeave reports whether the node is being drained, is ruled out by a task, or no longer has the job's data. The job
+// doesn't leave a node that is only short of room, because a move stops every task.
 func (w *wholeJob) mustLeave(node int) bool {
 	for i := range w.c.rows {
 		if row := &w.c.rows[i]; row.Live() && w.c.evicting(row) != nil {
 			return true
 		}
 	}
+	lacksData := func(f filter) bool {
+		switch f.Kind {
+		case api.FilterVolumeData, api.FilterHostPath, api.FilterShared:
+			return !f.passes(node)
+		case api.FilterVolume:
+			return !w.creates(f.Name) && !f.passes(node)
+		}
+		return false
+	}
 	return slices.ContainsFunc(w.requests, func(r *request) bool {
-		return !r.allowed.has(node) || slices.ContainsFunc(r.fixed, func(f filter) bool {
-			switch f.Kind {
-			case api.FilterVolumeData, api.FilterHostPath, api.FilterShared:
-				return !f.passes(node)
-			case api.FilterVolume:
-				return !w.creates(f.Name) && !f.passes(node)
-			}
-			return false
-		})
+		return !r.allowed.has(node) || slices.ContainsFunc(r.fixed, lacksData)
 	})
 }
 
@@ -209,7 +210,8 @@ func (w *wholeJob) rulesOut(node int) api.Reason {
 			if f.Kind == api.FilterVolume && w.otherTaskCreates(r, f.Name) {
 				continue // The filter of that task decides.
 			}
-			if f.rank >= len(r.fixed) && present {
+			isFixed := f.rank < len(r.fixed)
+			if !isFixed && present {
 				continue // The job itself may hold the port, the device or the volume.
 			}
 			aboutRoom := f.Kind.Numeric() && f.Kind != api.FilterDynamicPorts
@@ -224,9 +226,12 @@ func (w *wholeJob) rulesOut(node int) api.Reason {
 
 // lacksRoom returns which of the resources a node has too little of, or "".
 func lacksRoom(n *api.Node, total, free api.Resources) api.Reason {
-	for _, f := range []refusal{amountRefusal(0, api.FilterCPU, total.CPU, free.CPU),
+	resources := []refusal{
+		amountRefusal(0, api.FilterCPU, total.CPU, free.CPU),
 		amountRefusal(0, api.FilterMemory, total.Memory, free.Memory),
-		amountRefusal(0, api.FilterDisk, total.Disk, free.Disk)} {
+		amountRefusal(0, api.FilterDisk, total.Disk, free.Disk),
+	}
+	for _, f := range resources {
 		if f.ask > f.free {
 			return new(f.failure(n)).Reason()
 		}
@@ -298,12 +303,15 @@ func (c *reconciler) reserveWaiting() {
 	for i := range c.result.Explanations {
 		e := &c.result.Explanations[i]
 		t := c.job.Task(e.Task)
-		if quota := c.quota; e.Waiting > 0 {
-			quota.Used = quota.Used.AddInstances(int64(e.Waiting-1), t.Reserved())
-			if quota.Fits(t.Reserved()) {
-				c.quota.Used = quota.Used.AddInstances(1, t.Reserved())
-				c.reserveSlots(t, e.Waiting, c.whole.placesOn())
-			}
+		if e.Waiting <= 0 {
+			continue
+		}
+		// The quota allows all waiting instances if the last one fits after the others.
+		quota := c.quota
+		quota.Used = quota.Used.AddInstances(int64(e.Waiting-1), t.Reserved())
+		if quota.Fits(t.Reserved()) {
+			c.quota.Used = quota.Used.AddInstances(1, t.Reserved())
+			c.reserveSlots(t, e.Waiting, c.whole.placesOn())
 		}
 	}
 }
@@ -323,8 +331,8 @@ func (c *reconciler) reserveSlots(t *api.Task, slots, node int) {
 	}
 }
 
-// togetherAdvice suggests the command that moves all of the job's data off a node. If the data is on two nodes,
-// the user has begun to take it away from the one where the job last ran.
+// togetherAdvice suggests the command that moves all of the job's data off a node. If the data is on two nodes, it
+// assumes that the user has begun to move the data away from the node where the job last ran.
 func (r *request) togetherAdvice(from *api.Node) api.Reason {
 	var volumes []string
 	to := "<node>"

@@ -181,8 +181,8 @@ func (c *reconciler) mayStopFirst(r, own *request, old *model.AllocationRow) boo
 	return own.canReplace(old)
 }
 
-// worthKeeping reports whether an outdated instance is better than none. On a full disk, even an unhealthy one is:
-// people enter it to delete files.
+// worthKeeping reports whether an outdated instance is better than none. A healthy instance always is. On a full disk,
+// an unhealthy instance is kept too, because users can run commands in it to delete files.
 func (r *request) worthKeeping(old *model.AllocationRow) bool {
 	if old.Health == api.HealthHealthy {
 		return true
@@ -192,8 +192,8 @@ func (r *request) worthKeeping(old *model.AllocationRow) bool {
 }
 
 // startSuccessors places replacements alongside the instances in the given slots. It returns the slots whose
-// replacements don't fit. Unless they are canaries, they don't give up a service's second node while there is a way to
-// keep it.
+// replacements don't fit. It avoids putting all instances of a service on one node if room can be made on another node.
+// That rule doesn't apply to canaries.
 func (c *reconciler) startSuccessors(r *request, slots []slot, next []int, canaries bool) (rest []int) {
 	if len(next) == 0 {
 		return nil
@@ -319,13 +319,14 @@ func (c *reconciler) previousRequest(r *request) *request {
 	return c.request(before, before.Task(r.task.Name))
 }
 
-// hasMovedOn reports whether a slot has run the current version, so that r.before would hide what it has written. Its
-// allocations may have gone with their node, but its binding to a new volume stays.
+// hasMovedOn reports whether a slot has already run the current version. Such a slot must not go back to r.before,
+// which would not see the new data. The slot's allocations may have been removed with their node, so a binding to a new
+// volume also counts as proof.
 func (c *reconciler) hasMovedOn(r *request, number uint32, last *model.AllocationRow) bool {
 	if last != nil && !c.outdated(r, last) {
 		return true
 	}
-	if c.heldByRelease(r.task) { // A binding would be that of the release step.
+	if c.heldByRelease(r.task) { // The release step may have created the binding, so it proves nothing.
 		return false
 	}
 	before := r.before.task.ForSlot(number)
@@ -344,7 +345,7 @@ func (c *reconciler) hasMovedOn(r *request, number uint32, last *model.Allocatio
 // slot, the reschedule policy applies. Once the reschedule attempts are exhausted, the current version is used instead.
 func (c *reconciler) fillInPrevious(before *request, s *slot) {
 	if c.state.Completed(c.job.Name, before.task.Name, before.job.Version, s.number) {
-		return // That version has had its run.
+		return // The previous version has already completed in this slot.
 	}
 	if s.last != nil && c.endedState(s.last, before.job.Version) == slotFailed {
 		c.reschedule(before.task, s, slotPrevious)

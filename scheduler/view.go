@@ -263,7 +263,7 @@ func (m *measured) usedMemory(v *view, node int) (used float64, ok bool) {
 	return m.memory[node] + float64(v.planned[node].Memory)*m.perMemory[node], m.memory[node] >= 0
 }
 
-// fraction returns the mean of the shares of a node's CPU and memory that some resources make up.
+// fraction returns the part of a node that r takes up, as the mean of its CPU share and its memory share.
 func (v *view) fraction(node int, r api.Resources) float64 {
 	return (float64(r.CPU)*v.perCPU[node] + float64(r.Memory)*v.perMemory[node]) / 2
 }

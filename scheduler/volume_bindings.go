@@ -60,7 +60,8 @@ func (r *request) loadBindings() {
 func (r *request) loadDirectories(claim api.VolumeRequest) {
 	volume := claim.Source
 	singleWriter := claim.Access == api.AccessSingleWriter
-	for rest := slices.Collect(r.view.state.VolumeBindings(r.job.VolumeOwner(), volume)); len(rest) > 0; {
+	rest := slices.Collect(r.view.state.VolumeBindings(r.job.VolumeOwner(), volume))
+	for len(rest) > 0 { // Each iteration takes the bindings of one slot.
 		end := 1
 		for end < len(rest) && rest[end].Slot == rest[0].Slot {
 			end++
@@ -86,7 +87,8 @@ func (r *request) bindingsOfSlot(slot uint32) []api.VolumeBinding {
 		if !claim.Own() {
 			continue
 		}
-		if b, ok := new(r.view.state.OwnVolume(claim.Source)).Locate(api.VolumeBinding{}); ok {
+		volume := r.view.state.OwnVolume(claim.Source)
+		if b, ok := volume.Locate(api.VolumeBinding{}); ok {
 			bound = append(bound, b)
 		} else if node, ok := r.view.volumeHomes[claim.Source]; ok {
 			n := r.view.nodes[node]
@@ -131,7 +133,8 @@ func (r *request) claimVolumes(node int) {
 	}
 }
 
-// reconnecting reports whether a node that has yet to account for its instances will soon be either ready or down.
+// reconnecting reports whether a node and its engine are up. If such a node has not reported its instances yet, it will
+// soon be either ready or down.
 func reconnecting(n *api.Node) bool { return isUp(n) && !n.EngineDown() }
 
 // isUp reports whether a node exists and is not down. It need not be ready.
@@ -305,10 +308,12 @@ func (r *request) volumeAdvice(slot uint32) api.Reason {
 		return cmp.Or(r.createAdvice(r.view.nodes), r.unclaimedAdvice(), r.ownerAdvice(), r.scaledDownAdvice(),
 			r.perInstanceAdvice())
 	}
-	if create := r.createAdvice([]*api.Node{home}); len(own) < len(r.task.Volumes) && create != "" {
+	create := r.createAdvice([]*api.Node{home})
+	if len(own) < len(r.task.Volumes) && create != "" {
 		return create
 	}
-	if tooFew := r.perInstanceAdvice(); len(own) < len(r.bound.claims) && tooFew != "" { // No move would help.
+	tooFew := r.perInstanceAdvice()
+	if len(own) < len(r.bound.claims) && tooFew != "" { // No move would help.
 		return tooFew
 	}
 	if _, ok := r.bound.foreign[home.ID]; ok {

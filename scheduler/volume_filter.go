@@ -32,7 +32,8 @@ func (r *request) requireVolume(wanted api.VolumeRequest) {
 	})
 }
 
-// useVolumesOf replaces the filters for the volumes of the first slot. r must be a copy that only this slot uses.
+// useVolumesOf replaces r's volume filters, which are those of the first slot. task is the result of api.Task.ForSlot
+// for another slot. r must be a copy that only that slot uses.
 func (r *request) useVolumesOf(task *api.Task) {
 	forVolume := func(f filter) bool { return f.Kind == api.FilterVolume || f.Kind == api.FilterFreeVolume }
 	r.task = task
@@ -40,7 +41,7 @@ func (r *request) useVolumesOf(task *api.Task) {
 	r.fixed = slices.DeleteFunc(slices.Clone(r.fixed), forVolume)
 	r.others = slices.DeleteFunc(slices.Clone(r.others), forVolume)
 	for node := range r.view.nodes {
-		r.feasible.put(node, !slices.ContainsFunc(r.fixed, func(f filter) bool { return !f.passes(node) }))
+		r.feasible.put(node, passesAll(r.fixed, node))
 	}
 	for _, claim := range api.VolumeClaims(task.Volumes) {
 		r.requireVolume(claim)

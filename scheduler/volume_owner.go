@@ -57,15 +57,18 @@ func (r *request) sharesWith(bound []api.VolumeBinding, onHost bool) bool {
 	}
 	agreed := onHost
 	for _, b := range bound {
-		if job := r.view.state.Job(b.Job); job != nil && job.Task(b.Task) != nil {
-			if t := job.Task(b.Task); !t.Writes(b.Volume) && slices.Contains(job.BoundVolumes(t), b.Volume) {
-				continue // A reader has no say.
-			}
-			if !shares(job.Task(b.Task)) {
-				return false
-			}
-			agreed = true
+		job := r.view.state.Job(b.Job)
+		if job == nil || job.Task(b.Task) == nil {
+			continue
 		}
+		t := job.Task(b.Task)
+		if !t.Writes(b.Volume) && slices.Contains(job.BoundVolumes(t), b.Volume) {
+			continue // A task that only reads doesn't have to agree.
+		}
+		if !shares(t) {
+			return false
+		}
+		agreed = true
 	}
 	return agreed && shares(r.task)
 }
@@ -85,7 +88,8 @@ func (r *request) ownerAdvice() api.Reason {
 	return ""
 }
 
-// nameOrID returns what selects a node in a command. A reinstalled machine has the name of its old node.
+// nameOrID returns the node's name for use in a command, or its short ID if another node has the same name. That
+// happens when a machine is reinstalled.
 func (v *view) nameOrID(n *api.Node) string {
 	if slices.ContainsFunc(v.nodes, func(o *api.Node) bool { return o != n && o.Name == n.Name }) {
 		return fmt.Sprintf("%.8s", n.ID)
@@ -93,7 +97,8 @@ func (v *view) nameOrID(n *api.Node) string {
 	return n.Name
 }
 
-// leftAdvice is for data that no handover can give to the slot. Only a node's own directory can be released.
+// leftAdvice explains what to do about leftover data that a handover can't give to the slot. Only a node's own
+// directory can be released.
 func (r *request) leftAdvice(n *api.Node, volume, owner string) api.Reason {
 	if v := n.Volume(volume); v == nil || v.Made == nil {
 		return reason.LeftData.New(volume, r.view.nameOrID(n), owner)

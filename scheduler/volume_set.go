@@ -101,8 +101,9 @@ func (set *VolumeSet) candidates(v *view) (fitting []int, refusals []NodeRefusal
 		if n.Status == api.NodeDown {
 			continue
 		}
-		if why := cmp.Or(set.RulesOut(n), why[node], lacksRoom(n, set.total(), v.free[node])); why != "" {
-			refusals = append(refusals, NodeRefusal{n.Name, why})
+		refused := cmp.Or(set.RulesOut(n), why[node], lacksRoom(n, set.total(), v.free[node]))
+		if refused != "" {
+			refusals = append(refusals, NodeRefusal{n.Name, refused})
 		} else {
 			fitting = append(fitting, node)
 		}

@@ -7,8 +7,9 @@ import (
 	"cube/api/reason"
 )
 
-// unclaimedVolumes holds the directories of one name that have files, although no job has written to them. The first
-// placement binds a slot for good, so a task that names them waits for one instead of starting in an empty one.
+// unclaimedVolumes holds the directories of one name that contain files, although no job has written to them. The first
+// placement binds a slot permanently. So a task that asks for this name waits for a directory with data, instead of
+// starting in an empty one.
 type unclaimedVolumes struct {
 	volume    string
 	withData  []*api.Node

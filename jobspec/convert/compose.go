@@ -68,8 +68,8 @@ type compose struct {
 	refusals  []string
 }
 
-// Compose writes the task file that means the same as the project. If there is none, the error has a line for each key
-// that is in the way.
+// Compose writes the task file that means the same as the project. If that is impossible, the error has a line for each
+// key that Cube can't honor.
 func Compose(p *Project, o Options) (*ComposeJob, error) {
 	c := &compose{conversion: conversion{Options: o, draft: &node{isBlock: true}}, project: p,
 		variables: map[int]string{}, owners: map[string]string{}}
@@ -105,7 +105,9 @@ func (c *compose) validate() (_ *ComposeJob, err error) {
 		}
 	}
 	if len(c.refusals) > 0 {
-		return nil, api.Errorf(api.CodeInvalid, "%s", strings.Join(c.refusals[:min(len(c.refusals), 20)], "\n"))
+		const maxShown = 20
+		shown := c.refusals[:min(len(c.refusals), maxShown)]
+		return nil, api.Errorf(api.CodeInvalid, "%s", strings.Join(shown, "\n"))
 	}
 	c.out.Outside = c.outside
 	c.out.HCL, err = jobspec.Format(text, c.FileName)
@@ -120,8 +122,8 @@ func (c *compose) refuse(key, format string, args ...any) {
 	}
 }
 
-// claim turns name into a label. It refuses two owners with the same label. Numbering them instead would give one the
-// data of the other as soon as that is removed.
+// claim turns name into a label. It refuses two owners with the same label. It doesn't number them,
+// because the second owner would get the label and the data of the first when the first is removed.
 func (c *compose) claim(kind, name, owner, key string) string {
 	label := labelOf(kind, name)
 	if other, taken := c.owners[kind+" "+label]; taken && other != owner {
@@ -133,8 +135,11 @@ func (c *compose) claim(kind, name, owner, key string) string {
 
 func labelOf(kind, name string) string {
 	label := dnsLabel(name, kind)
-	if len(name) > api.MaxNameLength || len([]rune(name)) < len(name) { // The label would lose letters.
-		label = label[:min(len(label), api.MaxNameLength-9)] + "-" + checksum(name)
+	isASCII := len([]rune(name)) == len(name)
+	if len(name) > api.MaxNameLength || !isASCII {
+		// The label loses letters, so a checksum keeps it unique.
+		suffix := "-" + checksum(name)
+		label = label[:min(len(label), api.MaxNameLength-len(suffix))] + suffix
 	}
 	return label
 }
@@ -145,7 +150,7 @@ func JobName(project string) string { return dnsLabel(project, "app") }
 // TaskName returns the name of a service's task.
 func TaskName(service string) string { return labelOf("task", service) }
 
-// relative returns the way from the project's directory to an absolute path.
+// relative makes an absolute path relative to the project's directory.
 func (c *compose) relative(file string) string {
 	if rel, err := filepath.Rel(c.project.WorkingDir, file); err == nil {
 		file = rel

@@ -12,7 +12,7 @@ import (
 	"cube/api"
 )
 
-// extensionKey holds what a service can have in Cube, but not in Compose.
+// extensionKey is the key for the settings of a service that exist in Cube, but not in Compose.
 const extensionKey = "x-cube"
 
 func (s *service) writeExtension() {
@@ -22,7 +22,8 @@ func (s *service) writeExtension() {
 		s.refuse(s.key+"."+extensionKey, "must be a map with routes, backups, allow, scratch or multi_writer")
 	}
 	for _, name := range sortedKeys(settings) {
-		switch key := s.key + "." + extensionKey + "." + name; name {
+		key := s.key + "." + extensionKey + "." + name
+		switch name {
 		case "routes":
 			routes, isList := settings[name].([]any)
 			if !isList {
@@ -104,7 +105,7 @@ func (s *service) readBackups(value any, key string) {
 	}
 }
 
-// copySettings makes attributes of YAML values. The task file's parser judges their names and types.
+// copySettings turns YAML values into attributes. The task file's parser checks their names and types later.
 func (c *compose) copySettings(block *node, settings map[string]any) {
 	for _, name := range sortedKeys(settings) {
 		if !hclsyntax.ValidIdentifier(name) {

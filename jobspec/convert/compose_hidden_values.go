@@ -8,7 +8,7 @@ import (
 )
 
 // HiddenValues keeps the values of a project's variables out of the task file, which everybody who may see the job can
-// read. While the project is loaded, a marker stands for each value. It then becomes a sensitive variable.
+// read. While the project is loaded, a marker stands for each value. Each marker later becomes a sensitive variable.
 type HiddenValues struct{ list []HiddenValue }
 
 // HiddenValue is the value of a variable.
@@ -20,7 +20,7 @@ type HiddenValue struct {
 // markerEnd encloses an index in the list. It is not a valid character, and no separator in any of Compose's formats.
 const markerEnd = "\uFDD0"
 
-// Hide returns the marker for a value. An empty value stays as it is, because defaults depend on that.
+// Hide returns the marker for a value. An empty value stays empty, so that a default such as ${NAME:-x} still applies.
 func (h *HiddenValues) Hide(v HiddenValue) string {
 	if v.Value == "" {
 		return ""

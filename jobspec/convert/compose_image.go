@@ -40,8 +40,8 @@ func (s *service) writePlatform() {
 	}
 }
 
-// builder returns the service that builds the image of s, or nil. A worker often names the image that another service
-// builds, and no registry has that image.
+// builder returns the service that builds the image of s, or nil. Several services often share an image that only one
+// of them builds. That image is in no registry.
 func (s *service) builder() *service {
 	tag, _ := api.SplitPin(s.spec.Image)
 	for _, o := range append([]*service{s}, s.services...) {
@@ -57,8 +57,8 @@ func (s *service) builder() *service {
 	return nil
 }
 
-// builds reports whether the service builds its image. A service that has both image and build doesn't if its
-// Dockerfile is missing, as in a published Compose file that was downloaded without the source.
+// builds reports whether the service builds its image. If a service has both image and build, but its Dockerfile is
+// missing, it pulls the image. This happens if the user has downloaded a Compose file without the source code.
 func (s *service) builds() bool {
 	b := s.spec.Build
 	switch {
@@ -83,7 +83,8 @@ func (s *service) writeBuild(task *node) {
 		s.set(block, "dockerfile", quote(filepath.ToSlash(b.Dockerfile)), "build.dockerfile")
 	}
 	s.set(block, "target", quote(b.Target), "build.target")
-	if len(b.Platforms) == 1 { // Of several platforms, Compose also builds only the local one.
+	// If there are several platforms, set none. Cube then builds for the local one, as Compose does.
+	if len(b.Platforms) == 1 {
 		s.set(block, "platform", quote(b.Platforms[0]), "build.platforms")
 	}
 	s.set(block, "platform", quote(s.spec.Platform), "platform")

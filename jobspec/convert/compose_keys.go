@@ -12,7 +12,7 @@ import (
 // each. TestEveryKeyIsDecided lists the others.
 func RefusedKeys() map[tree.Path]string {
 	out := map[tree.Path]string{}
-	for _, row := range []struct{ parent, keys, advice string }{
+	rows := []struct{ parent, keys, advice string }{
 		{"", "jobs", "put scheduled and manual jobs in a task file"},
 		{"configs.*.", "template_driver", "use content, which can have variables"},
 		{"secrets.*.", "driver driver_opts template_driver", "use external: true and 'cube secret set'"},
@@ -38,7 +38,8 @@ func RefusedKeys() map[tree.Path]string {
 		{"services.*.build.",
 			"additional_contexts dockerfile_inline entitlements extra_hosts labels network no_cache_filter privileged shm_size ulimits",
 			pushInstead},
-	} {
+	}
+	for _, row := range rows {
 		for key := range strings.FieldsSeq(row.keys) {
 			out[tree.Path(row.parent+key)] = row.advice
 		}

@@ -55,7 +55,8 @@ func (c *compose) writeMounts() {
 	}
 }
 
-// mounts includes those from volumes_from. compose-go has ruled out cycles.
+// mounts returns the service's mounts, including those from volumes_from. The recursion ends, because compose-go
+// rejects cycles.
 func (s *service) mounts(known map[*service][]serviceMount) []serviceMount {
 	out, done := known[s]
 	if done {
@@ -88,7 +89,9 @@ func (s *service) mounts(known map[*service][]serviceMount) []serviceMount {
 func (s *service) writeProjectMount(m serviceMount, all []serviceMount) {
 	exists := s.project.Exists(m.Source)
 	root := writtenRoot(m.Source, all)
-	protected := root != "" && !isWritten(m.Source, all) // The volume may have an outdated copy.
+	// A protected path is inside a volume, but no service can write to it. It becomes an artifact, because the volume's
+	// copy may be outdated.
+	protected := root != "" && !isWritten(m.Source, all)
 	createsPath := m.Bind != nil && bool(m.Bind.CreateHostPath)
 	mayBeMissing := !m.ReadOnly || (createsPath && !protected)
 	if !exists && !mayBeMissing {
@@ -102,7 +105,8 @@ func (s *service) writeProjectMount(m serviceMount, all []serviceMount) {
 		s.addProjectVolume(m, root)
 		return
 	}
-	if nested := s.addInnerVolumes(m, all); exists {
+	nested := s.addInnerVolumes(m, all)
+	if exists {
 		b := s.add("artifact", s.task.freeLabel("artifact", dnsLabel(s.relative(m.Source), "project")), "volumes")
 		b.attr("source", s.localPath(m.Source), 0)
 		b.attr("destination", quote(m.Target), 0)
@@ -177,9 +181,10 @@ func (s *service) addInnerVolumes(outer serviceMount, all []serviceMount) bool {
 		seen[way] = true
 		inner := outer
 		inner.Source, inner.Target = m.Source, path.Join(outer.Target, way)
-		if !slices.ContainsFunc(all, func(o serviceMount) bool {
+		coversInner := func(o serviceMount) bool {
 			return o.user == s && len(o.Target) > len(outer.Target) && below(o.Target, inner.Target) != ""
-		}) {
+		}
+		if !slices.ContainsFunc(all, coversInner) {
 			s.addProjectVolume(inner, inner.Source)
 		}
 	}
@@ -195,7 +200,7 @@ func (s *service) addProjectVolume(m serviceMount, root string) {
 	}
 }
 
-// below returns the way from dir to file, or "" if dir doesn't contain it.
+// below returns the path of file relative to dir, or "" if dir doesn't contain the file.
 func below(dir, file string) string {
 	if rel, err := filepath.Rel(dir, file); err == nil && filepath.IsLocal(rel) {
 		return filepath.ToSlash(rel)
@@ -229,8 +234,8 @@ func (s *service) writeTmpfs(m serviceMount) {
 	s.config().item("tmpfs", quote(strings.TrimSuffix(m.Target+":"+strings.Join(options, ","), ":")), 0)
 }
 
-// perInstance reports whether m is an anonymous volume that gives each replica its own directory. One that another
-// service mounts too, or that has backups, has one set of files.
+// perInstance reports whether m is an anonymous volume that gives each replica its own directory. It doesn't if
+// another service also mounts the volume, or if the volume has backups.
 func (m serviceMount) perInstance(all []serviceMount) bool {
 	_, backedUp := m.user.backups[m.Target]
 	lent := func(o serviceMount) bool { return o.owner == m.owner && o.user != o.owner && o.Target == m.Target }
@@ -284,7 +289,8 @@ func (s *service) addVolume(m serviceMount, source string) *node {
 	return b
 }
 
-// writeAccessModes lets services share what the file gives to several. Only x-cube can do so for a service's replicas.
+// writeAccessModes lets several services write to a volume that they all mount. The replicas of one service may only
+// write to the same volume if x-cube lists it under multi_writer.
 func (c *compose) writeAccessModes() {
 	writers := map[string][]*service{}
 	for _, s := range c.services {
@@ -294,13 +300,13 @@ func (c *compose) writeAccessModes() {
 	}
 	for _, s := range c.services {
 		written, unused := s.writtenVolumes(), slices.Clone(s.multiWriter)
-		said := func(b *node) bool { return slices.Contains(s.multiWriter, b.text("destination")) }
+		isMultiWriter := func(b *node) bool { return slices.Contains(s.multiWriter, b.text("destination")) }
 		for _, source := range sortedKeys(written) {
 			for _, b := range written[source] {
 				target := b.text("destination")
 				unused = slices.DeleteFunc(unused, func(p string) bool { return p == target })
 				switch {
-				case slices.ContainsFunc(written[source], said):
+				case slices.ContainsFunc(written[source], isMultiWriter):
 					b.attr("access", quote(api.AccessMultiWriter), 0)
 				case s.spec.GetScale() > 1:
 					c.refuse(s.key+".volumes", "several replicas would write to %s, which corrupts a database: mount it with :ro, or if the program is made for that, add x-cube: {multi_writer: [%[1]s]}", target)

@@ -9,8 +9,8 @@ import (
 	"cube/api"
 )
 
-// A job's meta says which names its project would have in Docker. There, projects share whatever has the same name.
-// Jobs don't, so CheckNeighbor has to notice when two projects rely on that.
+// A job's meta says which names its project would have in Docker. In Docker, projects share volumes and networks
+// that have the same name. Jobs don't, so CheckNeighbor has to notice when two projects rely on that.
 const (
 	metaProject  = "compose_project"
 	metaVolumes  = "compose_volumes"
@@ -70,7 +70,10 @@ func (j *ComposeJob) resembles(job *api.Job) bool {
 func (j *ComposeJob) SameServices(job *api.Job) bool {
 	repository := func(image string) string {
 		dir, name := path.Split(image)
-		return dir + name[:strings.IndexAny(name+":", ":@")]
+		if i := strings.IndexAny(name, ":@"); i >= 0 {
+			name = name[:i] // Remove the tag and the digest.
+		}
+		return dir + name
 	}
 	services, same := j.project.AllServices(), 0
 	for _, name := range sortedKeys(services) {

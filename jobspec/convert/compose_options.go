@@ -24,16 +24,24 @@ func (s *service) writeOptions() {
 	for _, d := range spec.Devices {
 		devices = append(devices, d.Source+":"+cmp.Or(d.Target, d.Source)+":"+cmp.Or(d.Permissions, "rwm"))
 	}
-	for _, o := range []struct {
-		name, from string
-		items      []string
+	lists := []struct {
+		name  string
+		from  string // the key in Compose, if it differs from name
+		items []string
 	}{
-		{"entrypoint", "", entrypoint}, {"cap_add", "", spec.CapAdd}, {"cap_drop", "", spec.CapDrop},
-		{"devices", "", devices}, {"device_cgroup_rules", "", spec.DeviceCgroupRules},
-		{"group_add", "", spec.GroupAdd}, {"tmpfs", "", spec.Tmpfs},
-		{"dns", "", spec.DNS}, {"dns_search", "", spec.DNSSearch}, {"dns_options", "dns_opt", spec.DNSOpts},
+		{"entrypoint", "", entrypoint},
+		{"cap_add", "", spec.CapAdd},
+		{"cap_drop", "", spec.CapDrop},
+		{"devices", "", devices},
+		{"device_cgroup_rules", "", spec.DeviceCgroupRules},
+		{"group_add", "", spec.GroupAdd},
+		{"tmpfs", "", spec.Tmpfs},
+		{"dns", "", spec.DNS},
+		{"dns_search", "", spec.DNSSearch},
+		{"dns_options", "dns_opt", spec.DNSOpts},
 		{"extra_hosts", "", slices.Sorted(slices.Values(spec.ExtraHosts.AsList(":")))},
-	} {
+	}
+	for _, o := range lists {
 		s.set(c, o.name, s.expressionList(o.items), cmp.Or(o.from, o.name))
 	}
 	switches := map[string]bool{"privileged": spec.Privileged, "read_only": spec.ReadOnly, "tty": spec.Tty,
@@ -64,7 +72,7 @@ func (s *service) writeOptions() {
 	s.writeLogging()
 }
 
-// hostname stays the same across restarts, because programs such as RabbitMQ file their data under it.
+// hostname returns a hostname that stays the same across restarts. Programs such as RabbitMQ store their data under it.
 func (s *service) hostname() string {
 	mode := s.spec.NetworkMode
 	sharesNetwork := mode == "host" || strings.HasPrefix(mode, types.ServicePrefix)
@@ -72,6 +80,7 @@ func (s *service) hostname() string {
 	if s.spec.Hostname != "" || sharesHostname {
 		return quote(s.spec.Hostname)
 	}
+	// The label is cut, so that it fits into a hostname together with the index.
 	return fmt.Sprintf(`"%.56s-${CUBE_ALLOC_INDEX}"`, s.task.label)
 }
 
@@ -87,10 +96,14 @@ func (s *service) writeSecurityOptions() {
 }
 
 func (s *service) writeNamespaces() {
-	for _, o := range []struct{ name, from, mode string }{
-		{"pid_mode", "pid", s.spec.Pid}, {"ipc_mode", "ipc", s.spec.Ipc}, {"uts_mode", "uts", s.spec.Uts},
-		{"userns_mode", "userns_mode", s.spec.UserNSMode}, {"cgroupns_mode", "cgroup", s.spec.Cgroup},
-	} {
+	namespaces := []struct{ name, from, mode string }{
+		{"pid_mode", "pid", s.spec.Pid},
+		{"ipc_mode", "ipc", s.spec.Ipc},
+		{"uts_mode", "uts", s.spec.Uts},
+		{"userns_mode", "userns_mode", s.spec.UserNSMode},
+		{"cgroupns_mode", "cgroup", s.spec.Cgroup},
+	}
+	for _, o := range namespaces {
 		switch o.mode {
 		case "":
 		case "host", "private", "shareable", "none":

@@ -18,8 +18,14 @@ type portRange struct {
 	block             *node
 }
 
-// shortestRange keeps a few neighboring ports apart, so that each can have a route.
+// shortestRange is the smallest number of consecutive ports that become one block. Fewer ports stay separate, so that
+// each can have a route.
 const shortestRange = 5
+
+// plus returns the single port that comes n ports after p.
+func (p *portRange) plus(n int) portRange {
+	return portRange{to: p.to + n, static: p.static + n, count: 1, protocol: p.protocol, address: p.address}
+}
 
 func (s *service) writePorts() {
 	if s.spec.NetworkMode == "none" { // Docker ignores the ports then.
@@ -28,8 +34,7 @@ func (s *service) writePorts() {
 	ports := s.publishedPorts()
 	for len(ports) > 0 {
 		p, n := ports[0], 1
-		for n < len(ports) && p.static != 0 &&
-			ports[n] == (portRange{p.to + n, p.static + n, 1, p.protocol, p.address, nil}) {
+		for n < len(ports) && p.static != 0 && ports[n] == p.plus(n) {
 			n++
 		}
 		if n >= shortestRange {
@@ -51,7 +56,8 @@ func (s *service) writePorts() {
 		} else {
 			b.attr("public", "true", 0)
 		}
-		if p.protocol != api.PortUDP { // A file may publish a port that only some setups use.
+		// Don't check the port. A Compose file may publish a port that the program only opens in some setups.
+		if p.protocol != api.PortUDP {
 			b.attr("check", "false", 0)
 		}
 	}
@@ -75,7 +81,13 @@ func (s *service) publishedPorts() (ports []portRange) {
 		if address, _ := netip.ParseAddr(p.HostIP); address.IsUnspecified() {
 			p.HostIP = ""
 		}
-		ports = append(ports, portRange{int(p.Target), static, 1, strings.ToLower(p.Protocol), p.HostIP, nil})
+		ports = append(ports, portRange{
+			to:       int(p.Target),
+			static:   static,
+			count:    1,
+			protocol: strings.ToLower(p.Protocol),
+			address:  p.HostIP,
+		})
 	}
 	slices.SortFunc(ports, func(a, b portRange) int {
 		return cmp.Or(cmp.Compare(a.protocol, b.protocol), cmp.Compare(a.address, b.address),
@@ -170,7 +182,8 @@ func (s *service) addClusterPorts(key string) {
 		}
 		s.clusterPort(to, cmp.Or(protocol, "tcp"), key)
 	}
-	if !slices.ContainsFunc(s.ports, func(p *portRange) bool { return !p.onLoopback() }) {
+	reachable := func(p *portRange) bool { return !p.onLoopback() }
+	if !slices.ContainsFunc(s.ports, reachable) {
 		s.refuse(key, "list the port that other jobs may use, as in expose: [5432]")
 	}
 }

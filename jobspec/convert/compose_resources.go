@@ -18,15 +18,21 @@ const (
 	leastMemory types.UnitBytes = 16 << 20
 )
 
+// These are Docker's defaults.
+const (
+	defaultCPUShares = 1024
+	defaultCPUPeriod = 100_000 // microseconds
+)
+
 func (s *service) writeResources() {
 	limits := cmp.Or(s.deploy().Resources.Limits, &types.Resource{})
 	reserved := cmp.Or(s.deploy().Resources.Reservations, &types.Resource{})
 	b := s.task.block("resources", "", 0)
 
 	// Cube weighs tasks by their reservations, so cpu_shares scales the reservation.
-	weight := float32(cmp.Or(s.spec.CPUShares, 1024)) / 1024
+	weight := float32(cmp.Or(s.spec.CPUShares, defaultCPUShares)) / defaultCPUShares
 	s.set(b, "cpu", cores(leastCores*weight), "cpu_shares")
-	quota := float32(s.spec.CPUQuota) / float32(cmp.Or(s.spec.CPUPeriod, 100_000))
+	quota := float32(s.spec.CPUQuota) / float32(cmp.Or(s.spec.CPUPeriod, defaultCPUPeriod))
 	if most := cmp.Or(float32(limits.NanoCPUs), s.spec.CPUS, quota); most > 0 {
 		s.set(b, "cpu_max", cores(max(most, leastCores)), "cpus")
 	}
@@ -67,7 +73,9 @@ func (s *service) writeGPUs(resources *node, requests []types.DeviceRequest, fro
 }
 
 func cores(n float32) string {
-	return strconv.FormatFloat(max(1, math.Round(float64(n)*1000))/1000, 'f', -1, 64)
+	millicores := max(1, math.Round(float64(n)*1000))
+	return strconv.FormatFloat(millicores/1000, 'f', -1, 64)
 }
 
+// mebibytes returns a quoted size, rounded up to whole MiB.
 func mebibytes(n types.UnitBytes) string { return fmt.Sprintf(`"%dMiB"`, (n+1<<20-1)>>20) }

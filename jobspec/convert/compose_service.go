@@ -52,8 +52,9 @@ func (s *service) write() {
 
 	update := s.task.block("update", "", 0)
 	update.attr("min_healthy_time", `"1s"`, 0)
-	// Only a route says that two versions of the program can run side by side. The new one then gets another address,
-	// which a dependent such as nginx would never look up.
+	// Stop the old version first, unless the service has a route. Only a route shows that two versions can run side by
+	// side. Also stop first if another service depends on this one: a second instance gets a new address, and a
+	// dependent such as nginx would keep using the old one.
 	dependent := func(o *service) bool { return o.spec.DependsOn[s.spec.Name].Condition != "" }
 	if s.task.find("route") == nil || slices.ContainsFunc(s.services, dependent) {
 		update.attr("order", quote(api.OrderStopFirst), 0)
@@ -176,7 +177,8 @@ func Idle(s types.ServiceConfig, image string) types.ServiceConfig {
 	idle := types.ServiceConfig{Name: s.Name}
 	idle.Image = image
 	idle.Volumes, idle.VolumesFrom = s.Volumes, s.VolumesFrom
-	// If somebody scales it up, nothing may run on the data without its settings. Docker's error quotes this.
+	// If somebody scales the service up, it must not run on the data without its settings. This entrypoint doesn't
+	// exist, and Docker's error shows it to the user.
 	idle.Entrypoint = []string{"/the profile of this service is off: start it with cube run -profile"}
 	idle.NetworkMode = "none"
 	idle.SetScale(0)

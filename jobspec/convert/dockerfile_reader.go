@@ -29,8 +29,8 @@ type stage struct {
 	healthcheck         []string
 }
 
-// dockerfile reads the few instructions that matter for a task file, and leaves all errors to the build. BuildKit's
-// parser would tie our versions of gRPC and the Docker client to those of its very large module.
+// dockerfile reads the few instructions that matter for a task file, and leaves all errors to the build. It doesn't use
+// BuildKit's parser, which would tie our versions of gRPC and the Docker client to those of its very large module.
 type dockerfile struct {
 	global  stage // the arguments before the first FROM
 	named   map[string]*stage
@@ -107,7 +107,11 @@ func (d *dockerfile) apply(keyword, rest string) {
 		s.command = rest
 	case "HEALTHCHECK":
 		s.healthcheck = nil
-		if _, command, ok := strings.Cut(rest, "CMD "); ok && json.Unmarshal([]byte(command), &s.healthcheck) != nil {
+		_, command, ok := strings.Cut(rest, "CMD ")
+		if !ok {
+			return
+		}
+		if err := json.Unmarshal([]byte(command), &s.healthcheck); err != nil { // It is a shell command, not a list.
 			s.healthcheck = []string{"/bin/sh", "-c", strings.TrimSpace(command)}
 		}
 	case "RUN":
@@ -125,7 +129,7 @@ func (d *dockerfile) startStage(words []string) {
 		d.last.args = maps.Clone(parent.args)
 		d.last.env = maps.Clone(parent.env)
 	}
-	if len(words) == 3 {
+	if len(words) == 3 { // IMAGE AS NAME
 		d.named[strings.ToLower(words[2])] = d.last
 	}
 }
@@ -135,7 +139,8 @@ func (d *dockerfile) readMounts(run string) {
 		if !strings.HasPrefix(word, "--") {
 			return
 		}
-		o := environment(strings.Split(strings.TrimPrefix(strings.ReplaceAll(word, `"`, ""), "--mount="), ","))
+		mount := strings.TrimPrefix(strings.ReplaceAll(word, `"`, ""), "--mount=")
+		o := environment(strings.Split(mount, ","))
 		d.ssh = d.ssh || o["type"] == "ssh"
 		id := cmp.Or(o["id"], path.Base(cmp.Or(o["target"], o["dst"], o["destination"])))
 		if o["type"] == "secret" && !slices.Contains(d.secrets, id) {
@@ -167,11 +172,12 @@ func (s *stage) words(text string) (words []string) {
 	return words
 }
 
-// port returns the TCP port that the program most likely serves HTTP on, or 0. A Dockerfile's own instructions count
-// for more than .env, which may be meant for a laptop, or its base image.
+// port returns the TCP port that the program most likely serves HTTP on, or 0. It prefers the Dockerfile's own
+// instructions, then the base image. .env comes last, because it may be meant for a laptop.
 func (s *stage) port(base Image, dotEnv map[string]string) int {
 	command := strings.Join(slices.Concat(s.words(s.entrypoint), s.words(s.command)), " ")
 	named := 0
+	// This matches a port in the command, as in "0.0.0.0:80", "--port=80", "-p 80" or "http.server 80".
 	listens := regexp.MustCompile(`(?:(?:[ =]|0\.0\.0\.0| 0|\]):|(?:[-.]port| -p|http\.server)[ =])(\d{2,5})\b`)
 	if m := listens.FindStringSubmatch(command); m != nil {
 		named = tcpPort(m[1])

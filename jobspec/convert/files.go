@@ -15,7 +15,8 @@ func (c *conversion) readFile(name string) (string, error) {
 	return c.ReadFile(name)
 }
 
-// noteIfOutside adds a path that starts at the source to Result.Outside, if the task file needs permission to read it.
+// noteIfOutside adds a file to Result.Outside if it is outside the task file's directory. name is relative to the
+// source's directory.
 func (c *conversion) noteIfOutside(name string) {
 	full := path.Join(path.Dir(c.FileName), name)
 	if !fs.ValidPath(path.Join(".", c.Dir, name)) && !slices.Contains(c.outside, full) {

@@ -97,8 +97,8 @@ func (n *node) pairs(key string, entries []pair, line int) {
 	if len(entries) == 0 {
 		return
 	}
-	plain := !slices.ContainsFunc(entries, func(p pair) bool { return !hclsyntax.ValidIdentifier(p.key) })
-	if plain {
+	needsQuotes := func(p pair) bool { return !hclsyntax.ValidIdentifier(p.key) }
+	if !slices.ContainsFunc(entries, needsQuotes) {
 		b := n.ensure(key, line)
 		b.keepOrder = true
 		for _, p := range entries {

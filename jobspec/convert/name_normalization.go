@@ -64,7 +64,8 @@ func portLabel(name string, to int) string {
 
 // portName returns the port label unchanged if it is valid, and normalizes it otherwise.
 func portName(label string) string {
-	if dnsLabel(strings.ReplaceAll(label, "_", "-"), "") == strings.ToLower(strings.ReplaceAll(label, "_", "-")) {
+	hyphenated := strings.ReplaceAll(label, "_", "-")
+	if dnsLabel(hyphenated, "") == strings.ToLower(hyphenated) {
 		return label
 	}
 	return dnsLabel(label, "port")

@@ -13,7 +13,7 @@ import (
 // movedPath is where Nomad puts an artifact, relative to the task's directory, and the artifact's name in Cube.
 type movedPath struct{ from, name string }
 
-// readArtifact converts an artifact block. What a node can't download and verify becomes a local file.
+// readArtifact converts an artifact block. If a node can't download and verify the source, it becomes a local file.
 func (t *nomadTask) readArtifact(r *reader) {
 	options := map[string]string{}
 	source, query, _ := strings.Cut(r.expressionText("source"), "?")
@@ -81,7 +81,9 @@ func (r *reader) expressionText(key string) string {
 // fileName removes variables and unusual characters from a name.
 func fileName(name string) string {
 	name = regexp.MustCompile(`[-_]?\$\{[^}]*\}|[^a-zA-Z0-9._-]`).ReplaceAllString(name, "")
-	return cmp.Or(strings.TrimLeft(name[max(0, len(name)-48):], ".-"), "file")
+	const maxLength = 48
+	name = name[max(0, len(name)-maxLength):] // Keep the end, which has the extension.
+	return cmp.Or(strings.TrimLeft(name, ".-"), "file")
 }
 
 func (t *nomadTask) artifactName(name string) string {

@@ -30,7 +30,8 @@ func (t *nomadTask) readQEMU(c *reader) {
 		"to keep the disk, add a volume and set config { volume = ... }")
 }
 
-// completeSandbox adds what Nomad doesn't require, and without which the whole task would be invalid.
+// completeSandbox adds the settings that Cube requires for a Java or QEMU task, but Nomad doesn't. Without them, the
+// whole task would be invalid.
 func (t *nomadTask) completeSandbox() {
 	switch t.driver {
 	case api.DriverJava:

@@ -35,7 +35,8 @@ func (r *reader) readNetwork() []nomadPort {
 			// In Nomad, "to = -1" makes the container port match the host port. Cube does that by default.
 			out.remove(map[*node]bool{out.find("to"): true})
 		}
-		if out.find("static") != nil { // Callers find a dynamic port through a service, which still works.
+		// Only a static port becomes public. Callers still find a dynamic port through its service.
+		if out.find("static") != nil {
 			out.attr("public", strconv.FormatBool(b.Body.Attributes["host_network"] == nil), p.line)
 		}
 		p.reportUnused()
@@ -101,8 +102,9 @@ func (t *nomadTask) writePorts() {
 	}
 }
 
-// keepUDP deals with Nomad publishing each port for both TCP and UDP. A job doesn't say which one the program uses, so
-// the port's label and numbers decide. It must be called once the task has all of its ports.
+// keepUDP adds a UDP port for each static port that probably needs one. Nomad publishes each port for both TCP and UDP,
+// and a job doesn't say which one the program uses. So keepUDP guesses from the port's label and numbers. It must be
+// called once the task has all of its ports.
 func (t *nomadTask) keepUDP() {
 	tcp := strings.Fields(`http https web www ui api admin db metrics grpc rpc tcp ssh smtp redis postgres mysql amqp
 		22 25 80 3000 3306 5432 5672 6379 8000 8080 9090 27017`)

@@ -43,7 +43,8 @@ func (n *nomad) readVariable(b *hclsyntax.Block) {
 
 // dummyValue returns a placeholder value of the given type. Numbers are distinct, in case they are used as ports.
 func dummyValue(kind string, count int) string {
-	switch kind, _, _ := strings.Cut(kind, "("); kind {
+	kind, _, _ = strings.Cut(kind, "(")
+	switch kind {
 	case "list", "set":
 		return "[]"
 	case "map", "object":

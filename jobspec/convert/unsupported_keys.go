@@ -5,7 +5,7 @@ import "strings"
 // unsupported returns advice for the keys of Nomad that have no equivalent in Cube.
 func unsupported() map[string]string {
 	out := map[string]string{}
-	for _, row := range []struct{ keys, instead string }{
+	rows := []struct{ keys, instead string }{
 		// Containers
 		{"cap_add privileged security_opt ipc_mode network_mode pid_mode userns_mode uts_mode",
 			"set it in config, and allow host_access on the node"},
@@ -36,7 +36,8 @@ func unsupported() map[string]string {
 		{"multiregion", "run the job in each cluster"},
 		{"node_pool", "use a constraint on node metadata"},
 		{"scaling", "use a scale block"},
-	} {
+	}
+	for _, row := range rows {
 		for key := range strings.FieldsSeq(row.keys) {
 			out[key] = row.instead
 		}

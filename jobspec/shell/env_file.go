@@ -98,7 +98,8 @@ func readValue(s string, lookup Lookup) (value, rest string, err error) {
 func unquote(s string) (value, rest string, err error) {
 	quote := s[0]
 	var out strings.Builder
-	for s = s[1:]; s != ""; {
+	s = s[1:]
+	for s != "" {
 		var text string
 		var n int
 		switch {

@@ -224,7 +224,8 @@ func (c *count) addCompleted(job *api.Job, w Waits) {
 	}
 }
 
-// allowance returns how long an instance may go on as it is, whatever the deadlines say.
+// allowance returns how long a running instance may take to complete or to pass its checks, even if healthy_deadline is
+// shorter. It returns 0 if the instance gets no extra time.
 func (c *count) allowance(row *model.AllocationRow) time.Duration {
 	switch {
 	case row.Phase != api.PhaseRunning:
@@ -279,8 +280,8 @@ func (j *assessment) noteStop(row *model.AllocationRow) {
 	}
 }
 
-// awaitProgress fails the deployment at its progress_deadline, unless starts or stops have advanced. That is stored,
-// because the instance that shows it may be gone by the next assessment.
+// awaitProgress fails the deployment at its progress_deadline, unless starts or stops have advanced. Such progress is
+// stored, because the instance that made it may be gone by the next assessment.
 func (j *assessment) awaitProgress(v *Outcome, deadline time.Duration, failure api.Reason) {
 	v.Deadline = j.d.ProgressAt.Add(deadline)
 	storeAt := j.d.ProgressAt.Add(max(deadline/maxExtensions, time.Second))
@@ -326,7 +327,7 @@ func (j *assessment) waitsOnlyForOutage(s sum) bool {
 	return j.outage && !j.starting && !awaitsPromotion
 }
 
-// awaitRecovery keeps the deadlines fresh, so that the instances have most of their time when the outage ends.
+// awaitRecovery keeps extending the deadlines, so that the instances have most of their time when the outage ends.
 func (j *assessment) awaitRecovery(v *Outcome, progress api.Reason) {
 	v.Reason = progress
 	v.Deadline = j.d.CreatedAt.Add(api.MaxHold)
@@ -439,10 +440,10 @@ func (j *assessment) outcome() Outcome {
 		v.Tasks = append(v.Tasks, j.tasks[t.Name].DeploymentTask)
 	}
 	fail := func(reason api.Reason) { v.Step, v.Reason = model.StepFail, reason }
-	wait := func(until time.Time, then, meanwhile api.Reason) {
+	wait := func(until time.Time, onTimeout, meanwhile api.Reason) {
 		v.Reason, v.Deadline = meanwhile, until
 		if !until.After(j.now) {
-			fail(then)
+			fail(onTimeout)
 		}
 	}
 	progress := reason.HealthyCount.New(s.healthy, s.desired)
@@ -482,7 +483,7 @@ func (j *assessment) outcome() Outcome {
 	return v
 }
 
-// setNext sets when the deployment must be reassessed. If it has made progress, storeAt is when to record that.
+// setNext sets when the deployment must be reassessed. storeAt is when to record its progress, if it has made any.
 func (j *assessment) setNext(v *Outcome, progressed bool, storeAt time.Time) {
 	v.Next = v.Deadline
 	if j.release.reason != "" {

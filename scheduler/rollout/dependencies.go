@@ -58,8 +58,9 @@ func (c *count) meets(d api.Dependency) []bool {
 	return met
 }
 
-// checkEnded fails the deployment for an instance of a task that may end. The tasks that don't need that instance get
-// their update first. Otherwise, a setup script that fails on its second run would hold back every later version.
+// checkEnded fails the deployment if a task that may end has a failed instance. It first lets the tasks that don't need
+// that instance finish their update. Otherwise, a setup script that fails on its second run would block every later
+// version.
 func (j *assessment) checkEnded() {
 	i := slices.IndexFunc(j.job.Tasks, func(t *api.Task) bool { return j.tasks[t.Name].ended != nil })
 	if i < 0 {
@@ -82,15 +83,17 @@ func (j *assessment) checkEnded() {
 
 // isStuck reports whether a task has failed, or waits for one that is stuck. known caches the answers.
 func (j *assessment) isStuck(c *count, known map[string]bool) bool {
-	if _, ok := known[c.Task]; !ok {
-		known[c.Task] = c.ended != nil || slices.ContainsFunc(c.task.DependsOn, func(d api.Dependency) bool {
-			on := j.tasks[d.Task]
-			awaitsUpdate := on.ended == nil && on.outdated
-			if d.Optional && !awaitsUpdate {
-				return false
-			}
-			return slices.Contains(on.meets(d), false) && j.isStuck(on, known)
-		})
+	if stuck, ok := known[c.Task]; ok {
+		return stuck
 	}
+	waitsForStuckTask := func(d api.Dependency) bool {
+		on := j.tasks[d.Task]
+		awaitsUpdate := on.ended == nil && on.outdated
+		if d.Optional && !awaitsUpdate {
+			return false
+		}
+		return slices.Contains(on.meets(d), false) && j.isStuck(on, known)
+	}
+	known[c.Task] = c.ended != nil || slices.ContainsFunc(c.task.DependsOn, waitsForStuckTask)
 	return known[c.Task]
 }

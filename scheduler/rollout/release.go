@@ -55,7 +55,8 @@ func (j *assessment) checkReleases(runs []model.OneOffRun) {
 	}
 }
 
-// checkOtherRelease makes the deployment share the fate of another job's step. The job's own steps come first.
+// checkOtherRelease makes the deployment wait for another job's release step, and fails it if that step fails. The
+// deployment waits for the job's own steps first.
 func (j *assessment) checkOtherRelease(w model.ReleaseWait) {
 	switch {
 	case w.Failed && j.cause == "":
@@ -83,9 +84,12 @@ func waitFor(run *model.OneOffRun, ours bool) (r release) {
 }
 
 func (j *assessment) dependenciesMet(task string) bool {
-	return !slices.ContainsFunc(j.job.Task(task).DependsOn, func(d api.Dependency) bool {
-		return j.job.AwaitsRelease(d.Task) || slices.Contains(j.tasks[d.Task].meets(d), false)
-	})
+	for _, d := range j.job.Task(task).DependsOn {
+		if j.job.AwaitsRelease(d.Task) || slices.Contains(j.tasks[d.Task].meets(d), false) {
+			return false
+		}
+	}
+	return true
 }
 
 // awaitRelease fills in the outcome for a deployment that starts a release step or waits for one.
@@ -103,7 +107,8 @@ func (j *assessment) awaitRelease(v *Outcome, progressDeadline time.Duration) {
 			v.Deadline = soon
 		}
 	case j.outage:
-		// StepExtend won't do: it would excuse a later failure of this step, which would then run twice.
+		// Don't use StepExtend here. It would make checkReleases ignore a later failure of this release step, and the
+		// step would run twice.
 		v.Deadline = j.d.CreatedAt.Add(api.MaxHold)
 		if j.now.Sub(j.d.ProgressAt) >= max(progressDeadline/maxExtensions, time.Second) {
 			v.Step = model.StepProgress

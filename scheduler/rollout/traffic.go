@@ -13,17 +13,19 @@ import (
 )
 
 const (
-	// A version is worse if it has minExcess more failures than expected, if they are minExcessShare of its requests,
-	// and if chance doesn't explain them. minScore is high because a rollout is judged again every second.
+	// A version is worse if it has at least minExcess more failures than expected. These extra failures must be at
+	// least minExcessShare of its requests, and their z-score must reach minScore. minScore is high because the test is
+	// repeated every second.
 	minExcess      = 6
 	minExcessShare = 0.1
 	minScore       = 3.5
-	// enoughRequests without a failure clear a version. One that fails every fourth passes 3 times in 1,000.
+	// A version passes after enoughRequests without a failure. A version that fails a quarter of its requests has a
+	// chance of 0.3% to pass.
 	enoughRequests = 20
 
-	// maxExtrapolation is the number of new requests that one old request can be the measure for.
+	// maxExtrapolation is the number of new requests that may be compared with one old request.
 	maxExtrapolation = 4
-	// minRecent is the least number of old requests that stand for the present state of the site.
+	// minRecent is the minimum number of the old version's latest requests that make up the recent baseline.
 	minRecent = 20
 	// minNewPages is the number of unique pages that a visitor must request to get a baseline of its own.
 	minNewPages = 10
@@ -35,7 +37,7 @@ const (
 	busySpan     = 15 * time.Second
 )
 
-// Comparison sets a new version's failures against those that the old one would have had for the same requests.
+// Comparison compares a new version's failures with those that the old version would have had for the same requests.
 type Comparison struct {
 	Requests, Failed int
 	expected         float64
@@ -66,10 +68,12 @@ func (c Comparison) Reason(task string) api.Reason {
 
 func (c Comparison) excess() float64 { return float64(c.Failed) - c.expected }
 
-// Compare measures each request to the new version by the old version's answers for the same URL, or else for the same
-// page. So it doesn't matter who calls what how often. The less the old version knows about a request, the less
-// repeating it counts: an unknown URL counts once, and unknown pages count once for each visitor. The exception is a
-// visitor, such as a proxy, that kept asking the old version for new pages too. Those requests are its baseline.
+// Compare compares each request to the new version with the old version's answers for the same URL, or else for the
+// same page. So the result doesn't depend on which URLs are popular.
+//
+// Repeated requests count less if the old version has not seen them. An unknown URL counts once. Unknown pages count
+// once for each visitor. There is one exception: a visitor, such as a proxy, may have asked the old version for many
+// new pages too. Those old requests are then the baseline for that visitor.
 //
 // Both lists must be sorted, newest first.
 func Compare(old, next []model.RequestSample) (c Comparison) {
@@ -115,8 +119,8 @@ func recentOf(samples []model.RequestSample, age time.Duration) []model.RequestS
 	return samples[:min(max(n, minRecent), len(samples))]
 }
 
-// groupsFor returns the narrowest group of the old version's requests that s can be measured by. It also returns the
-// narrower groups of s, which the old version doesn't know. Each of those counts only once.
+// groupsFor returns the narrowest group of the old version's requests that s can be compared with. It also returns the
+// narrower groups of s, for which the old version has no requests. Each of these groups counts only once.
 func groupsFor(s model.RequestSample, old map[group]failures) (measure group, once []group) {
 	url := group{byURL, s.URL}
 	page := group{byPage, s.Page}
@@ -135,8 +139,12 @@ func groupsFor(s model.RequestSample, old map[group]failures) (measure group, on
 // Busy reports whether the old version had steady traffic when the rollout began, which was the given time ago. Only
 // then is it worth waiting for the new version's requests.
 func Busy(old []model.RequestSample, began time.Duration) bool {
-	return len(old) >= busyRequests && old[0].Age <= began+busySpan/busyRequests &&
-		old[busyRequests-1].Age-old[0].Age <= busySpan
+	if len(old) < busyRequests {
+		return false
+	}
+	recent := old[0].Age <= began+busySpan/busyRequests
+	frequent := old[busyRequests-1].Age-old[0].Age <= busySpan
+	return recent && frequent
 }
 
 // group selects requests. The zero value selects all.
@@ -179,8 +187,9 @@ func newBaseline(samples []model.RequestSample) baseline {
 		}
 	}
 	for _, s := range samples {
-		if g := (group{byVisitor, s.Visitor}); b.groups[group{byPage, s.Page}].requests == 1 {
-			b.groups[g] = b.groups[g].with(s)
+		page, visitor := group{byPage, s.Page}, group{byVisitor, s.Visitor}
+		if b.groups[page].requests == 1 {
+			b.groups[visitor] = b.groups[visitor].with(s)
 		}
 	}
 	maps.DeleteFunc(b.groups, func(g group, f failures) bool { return g.by == byVisitor && f.requests < minNewPages })

@@ -40,7 +40,7 @@ type World struct {
 	moves       *model.Rebalance
 	bindings    []api.VolumeBinding // sorted by slot and task
 	started     map[api.ID]int64    // Unix milliseconds
-	previewJobs []string            // The scheduler asks for each placement, so this spares a search of all jobs.
+	previewJobs []string            // lets Previews avoid a search of all jobs for every placement
 }
 
 type worldPort struct {
@@ -457,10 +457,11 @@ func (w *World) Rebalancing() *model.Rebalance { return w.moves }
 // Completed implements State. A completed slot stays completed across restart-only job versions. Any other new version
 // causes the slot to run again.
 func (w *World) Completed(job, task string, version uint64, slot uint32) bool {
-	for ; !w.done[worldSlot{job, task, version, slot}]; version-- {
+	for !w.done[worldSlot{job, task, version, slot}] {
 		if j := w.JobVersion(job, version); j == nil || !j.IsRestart() {
 			return false
 		}
+		version--
 	}
 	return true
 }

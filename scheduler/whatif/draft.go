@@ -302,5 +302,5 @@ func (d *draft) counted(counts map[int]int) []api.NodeCount {
 	return out
 }
 
-// HoldOn lets a forecast show what happens after the hold.
+// HoldOn implements scheduler.State. It ignores holds, so that a forecast shows what happens after the hold has ended.
 func (d *draft) HoldOn(string) api.Reason { return "" }

@@ -51,8 +51,8 @@ func (f *future) submit(job *api.Job) {
 	}
 	d := &model.Deployment{Job: job.Name, Version: job.Version, Status: api.DeploymentRunning, Since: f.now}
 	for _, t := range job.Tasks {
-		if effect(f.State.Job(job.Name), t) == api.EffectDestructive ||
-			f.State.Deployment(job.Name).Unpromoted(t.Name) {
+		replacesInstances := effect(f.State.Job(job.Name), t) == api.EffectDestructive
+		if replacesInstances || f.State.Deployment(job.Name).Unpromoted(t.Name) {
 			d.Tasks = append(d.Tasks, api.DeploymentTask{Task: t.Name, Canaries: min(t.Update.Canary, t.Count)})
 		}
 	}
@@ -168,8 +168,8 @@ func (f *future) promote(job string) (changed bool) {
 			running[i.Task]++
 		}
 	}
-	if len(d.Tasks) == 0 ||
-		slices.ContainsFunc(d.Tasks, func(t api.DeploymentTask) bool { return running[t.Task] < t.Canaries }) {
+	lacksCanaries := func(t api.DeploymentTask) bool { return running[t.Task] < t.Canaries }
+	if len(d.Tasks) == 0 || slices.ContainsFunc(d.Tasks, lacksCanaries) {
 		return false
 	}
 	d.Tasks = nil

@@ -191,10 +191,22 @@ func (m *taskCount) markSlot(slot uint32) bool {
 	return false
 }
 
+func (m *taskCount) countCompleted(s State) {
+	if !m.job.MayComplete(m.task) {
+		return
+	}
+	for slot := range uint32(m.task.Count) {
+		if s.Completed(m.job.Name, m.task.Name, m.job.Version, slot) {
+			m.done++
+		}
+	}
+}
+
 func newCensus(s State, nodes int) *census {
 	c := &census{on: make([][]int32, nodes), updating: map[string]bool{}, byJob: map[string][]int32{}}
 	type key struct{ job, task string }
 	places := map[key]int32{}
+	// place returns the task's index in c.tasks, or -1 if the task's instances don't need another node.
 	place := func(job, task string) int32 {
 		k := key{job, task}
 		at, known := places[k]
@@ -223,7 +235,11 @@ func newCensus(s State, nodes int) *census {
 		}
 		// After a scale-down, extra instances remain until the scheduler stops them.
 		surplus := int64(row.Slot) >= int64(c.tasks[at].task.Count)
-		if surplus || c.tasks[at].markSlot(row.Slot) || row.Version != c.tasks[at].job.Version {
+		slotTaken := false
+		if !surplus {
+			slotTaken = c.tasks[at].markSlot(row.Slot)
+		}
+		if surplus || slotTaken || row.Version != c.tasks[at].job.Version {
 			c.updating[row.Job] = true // an update may be in progress
 		}
 		if row.NodeOrdinal >= 0 {
@@ -234,13 +250,7 @@ func newCensus(s State, nodes int) *census {
 		j := s.Job(job)
 		for _, t := range j.Tasks {
 			at := place(job, t.Name)
-			if m := &c.tasks[at]; j.MayComplete(t) {
-				for slot := range uint32(t.Count) {
-					if s.Completed(job, t.Name, j.Version, slot) {
-						m.done++
-					}
-				}
-			}
+			c.tasks[at].countCompleted(s)
 		}
 	}
 	for n := range s.Nodes() {

@@ -117,8 +117,8 @@ func (p *planning) submit(j *api.Job) api.JobForecast {
 			return f
 		}
 		dependents := model.DependentRestarts(old, &assumed)
-		assumed.Restarted = old.Restarted.Pending(func(api.Renewal) bool { return true }).
-			With(dependents...).With(reruns...)
+		pending := old.Restarted.Pending(func(api.Renewal) bool { return true })
+		assumed.Restarted = pending.With(dependents...).With(reruns...)
 	}
 	p.jobs[j.Name] = withoutDependencies(&assumed)
 	p.submitted[j.Name] = j
@@ -276,8 +276,8 @@ func (p *planning) tasks(plan *model.JobPlan) []api.TaskForecast {
 		}
 	}
 	out := make([]api.TaskForecast, 0, len(byName))
-	for _, f := range slices.SortedFunc(maps.Values(byName),
-		func(a, b *api.TaskForecast) int { return cmp.Compare(a.Task, b.Task) }) {
+	byTask := func(a, b *api.TaskForecast) int { return cmp.Compare(a.Task, b.Task) }
+	for _, f := range slices.SortedFunc(maps.Values(byName), byTask) {
 		out = append(out, *f)
 	}
 	return out

@@ -70,7 +70,8 @@ func (u *rollingUpdate) run(names []string, o scheduler.Options) {
 			u.apply(p)
 			work += 1 + len(u.instances[p.Job])
 		}
-		if changed := u.advance(names); !changed && plan.Empty() {
+		changed := u.advance(names)
+		if !changed && plan.Empty() {
 			u.final = plan
 			return
 		}
@@ -122,9 +123,8 @@ func (u *rollingUpdate) describe(job *api.Job, f *api.TaskForecast) {
 // obstacle explains why the task still has outdated instances when the simulation ends. It returns nil if there are
 // none or the scheduler gave no explanation.
 func (u *rollingUpdate) obstacle(job *api.Job, task string) *api.Explanation {
-	if !slices.ContainsFunc(u.instances[job.Name], func(i *instance) bool {
-		return i.Task == task && i.Wanted() && i.Version != job.Version
-	}) {
+	outdated := func(i *instance) bool { return i.Task == task && i.Wanted() && i.Version != job.Version }
+	if !slices.ContainsFunc(u.instances[job.Name], outdated) {
 		return nil
 	}
 	for _, p := range u.final.Jobs {

@@ -185,7 +185,9 @@ func (m *simulation) fill(p *model.Plan, before []api.Resources, out *api.Simula
 	slices.SortStableFunc(nodes, func(a, b api.NodeOutcome) int {
 		x, _ := a.After.Fullest()
 		y, _ := b.After.Fullest()
-		return cmp.Or(cmp.Compare(min(len(b.Gone), 1), min(len(a.Gone), 1)), cmp.Compare(y, x))
+		// Nodes that are out of service come first, then the fullest ones.
+		goneFirst := cmp.Compare(min(len(b.Gone), 1), min(len(a.Gone), 1))
+		return cmp.Or(goneFirst, cmp.Compare(y, x))
 	})
 	out.Nodes = nodes[:min(len(nodes), len(m.gone)+maxListed)]
 	out.Destinations = destinations(nodes)
@@ -230,7 +232,7 @@ func (m *simulation) lose(id, how string, change func(*api.Node)) error {
 	return nil
 }
 
-// goesDown dates the failure far back, so that the result is the lasting one.
+// goesDown marks the node as down since long ago, so that the simulation shows the final state, after all delays.
 func goesDown(n *api.Node) { n.Status, n.StatusAt = api.NodeDown, time.Time{} }
 
 // affectedJobs returns the sorted names of the jobs that would lose instances.

@@ -57,14 +57,15 @@ func (m *simulation) outcomes(p *model.Plan, out *api.Simulation) {
 			out.Jobs = append(out.Jobs, j)
 		}
 	}
-	lacks := func(j *api.JobOutcome) int {
+	// Jobs with missing instances come first.
+	rank := func(j *api.JobOutcome) int {
 		if slices.ContainsFunc(j.Tasks, func(t api.TaskOutcome) bool { return t.Missing > 0 }) {
 			return 0
 		}
 		return 1
 	}
 	slices.SortStableFunc(out.Jobs, func(a, b api.JobOutcome) int {
-		return cmp.Or(cmp.Compare(lacks(&a), lacks(&b)), cmp.Compare(a.Name, b.Name))
+		return cmp.Or(cmp.Compare(rank(&a), rank(&b)), cmp.Compare(a.Name, b.Name))
 	})
 }
 
@@ -151,7 +152,8 @@ func (m *simulation) alreadyMissing(t *taskTotals, job string) (n int) {
 // alreadyMissingOnNodes returns the number of nodes on which a system task already could not be placed before the
 // simulated changes. It has to run the scheduler to determine the task's slots.
 func (m *simulation) alreadyMissingOnNodes(task, job string) (n int) {
-	for _, p := range scheduler.Schedule(m.State, []*api.Evaluation{{ID: 1, Job: job}}, scheduler.Options{}).Jobs {
+	plan := scheduler.Schedule(m.State, []*api.Evaluation{{ID: 1, Job: job}}, scheduler.Options{})
+	for _, p := range plan.Jobs {
 		for _, e := range p.Explanations {
 			if e.Task == task {
 				n += e.Wanted - e.Placed

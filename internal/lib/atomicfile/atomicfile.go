@@ -54,7 +54,7 @@ func RemoveIn(dir *os.Root, name string) error {
 	return syncDir(dir, filepath.Dir(name))
 }
 
-// Replace is for files that Write doesn't serve: those that are streamed, have another mode or owner, or must not wait
+// Replace is like Write, for files that are streamed, have another mode or owner, or must not wait
 // for the disk. It calls fill with a new file of mode 0600 in tempDir, which must be on the same file system as path.
 // If fill succeeds, the file is renamed to path. Nothing is synced unless fill does so. Concurrent calls are safe.
 func Replace(path, tempDir string, fill func(*os.File) error) error {

@@ -1,8 +1,8 @@
 // Package budget bounds the memory that the connections on an open port make a process hold.
 //
 // Each connection has an Account, to which its owner charges an estimate of the bytes that it holds. Nobody is refused.
-// Once the accounts add up to more than the limit, the Budget closes the connections of the heaviest senders. One
-// address can therefore serve as many visitors as fit, as a CDN's or an office's may, while nobody else needs the room.
+// Once the accounts add up to more than the limit, the Budget closes the connections of the heaviest senders. So
+// one address, such as a CDN's or an office's, can carry many visitors as long as nobody else needs the memory.
 package budget
 
 import (
@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// Kind is what a connection is doing. Each kind can use the whole budget, and keeps its part when the others want more.
-// So a flood of one kind leaves the others alone, even if it comes from so many addresses that each looks harmless.
+// Kind is what a connection is doing. Each kind can use the whole budget, but only its own part is guaranteed. So a
+// flood of one kind doesn't affect the other kinds, even if it comes from so many addresses that each looks harmless.
 type Kind int
 
 // The kinds of connection.
@@ -31,17 +31,17 @@ var parts = [...]int64{Waiting: 1, Request: 2, WebSocket: 4, Exposed: 1}
 // Config configures a Budget. Its functions are optional, and must not use the Budget.
 type Config struct {
 	Limit int64 // in bytes
-	// PerSender limits the bytes that an address holds without being served, or beyond smallBytes for each connection.
-	// It keeps one sender from taking the whole budget of a large machine. It doesn't apply to trusted ones and
-	// members. With 0, there is no such limit.
+	// PerSender keeps one sender from taking the whole budget of a large machine. It limits the sum of two amounts: all
+	// bytes of the sender's Waiting connections, and the bytes above smallBytes of each other connection. It doesn't
+	// apply to trusted addresses and members. With 0, there is no such limit.
 	PerSender int64
-	// FileShare is the part of the process's open file limit that the connections may use, between 0 and 1. If files
-	// are scarcer than memory, a socket is charged as that much of Limit. With 0, sockets are free.
+	// FileShare is the part of the process's open file limit that the connections may use, between 0 and 1. Limit is
+	// divided by that number of files, and each socket costs at least the result. With 0, sockets are free.
 	FileShare float64
 	// Trusted reports whether an address carries the requests of many, such as a load balancer's. Those are shed last.
 	Trusted func(netip.Addr) bool
 	// Members returns the addresses of the cluster's machines. The first memberBytes of each are never shed, and don't
-	// count. Above that, the traffic is not the machine's own: it relays for strangers and containers too.
+	// count. The bytes above that do count, because a machine also relays traffic for strangers and containers.
 	Members func() []netip.Addr
 	// OnShed is called after connections were closed.
 	OnShed func(Report)

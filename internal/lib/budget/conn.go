@@ -75,7 +75,7 @@ func Of(conn net.Conn) *Conn {
 }
 
 // Context returns a context that is also done once the connection is closed or shed. Whatever waits on behalf of the
-// connection must use it, because the budget takes the memory of a shed connection for free.
+// connection must use it, because the budget counts the memory of a shed connection as free.
 func (c *Conn) Context(parent context.Context) context.Context {
 	if c == nil {
 		return parent

@@ -7,12 +7,13 @@ import (
 	"cube/internal/lib/signal"
 )
 
-// What is shed is only free once the garbage collector has got to it. A flood that fills the budget many times a second
-// would outrun the collector, and keep the processors from everybody else. So shedding runs up a debt of time.
+// The memory of a shed connection is only free after the next garbage collection. A flood that fills the budget many
+// times a second would allocate faster than the collector frees, and would use all processors. So each shedding adds to
+// a debt of time. While the debt is high, Pace delays the large connections.
 const (
 	refillTime = 2 * time.Second        // the debt for shedding a whole budget
-	freeDebt   = time.Second            // delays nobody, so that ordinary shedding doesn't
-	maxPause   = 500 * time.Millisecond // however large the debt is
+	freeDebt   = time.Second            // a debt up to this, as from ordinary shedding, delays nobody
+	maxPause   = 500 * time.Millisecond // the longest pause, however much is shed
 	// smallBytes is enough for a handshake and an ordinary request.
 	smallBytes = 128 << 10
 )
@@ -35,7 +36,8 @@ func (a *Account) Pace(ctx context.Context) {
 	if !growing {
 		return
 	}
-	if pause := time.Duration(a.budget.paidAt.Load()) - time.Since(a.budget.created) - freeDebt; pause > 0 {
+	debt := time.Duration(a.budget.paidAt.Load()) - time.Since(a.budget.created)
+	if pause := debt - freeDebt; pause > 0 {
 		signal.Pause(ctx, pause)
 	}
 }

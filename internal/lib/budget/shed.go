@@ -125,8 +125,10 @@ func spare(queue []candidate, members map[netip.Addr]bool) (rest []candidate, by
 	return rest, bytes
 }
 
-// heaviestFirst takes a queue that is sorted by burden. A sender goes first until another one is heavier. Of its own
-// connections, and among light senders, those go first that have held the most for the longest time.
+// heaviestFirst sorts a queue into the order of shedding. The queue must be sorted by burden.
+//
+// The heaviest sender loses connections until another sender is heavier. Among the connections of one sender, and among
+// light senders, the highest burden goes first. Trusted senders go last.
 func heaviestFirst(queue []candidate) []candidate {
 	loads := map[netip.Addr]int64{}
 	for i, c := range queue {

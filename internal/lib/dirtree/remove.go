@@ -35,7 +35,8 @@ type flattener struct {
 
 func (f *flattener) empty(parent int, name string, depth int) {
 	if depth == maxOpen {
-		if moved := rand.Text(); unix.Renameat(parent, name, f.top, moved) == nil {
+		moved := rand.Text()
+		if err := unix.Renameat(parent, name, f.top, moved); err == nil {
 			f.pending = append(f.pending, moved)
 		}
 		return
@@ -45,11 +46,12 @@ func (f *flattener) empty(parent int, name string, depth int) {
 		return
 	}
 	defer dir.Close()
-	for fd := int(dir.Fd()); err == nil; {
+	fd := int(dir.Fd())
+	for err == nil {
 		var names []string
 		names, err = dir.Readdirnames(256)
 		for _, child := range names {
-			if unix.Unlinkat(fd, child, 0) != nil {
+			if err := unix.Unlinkat(fd, child, 0); err != nil { // It is probably a directory.
 				f.empty(fd, child, depth+1)
 			}
 		}

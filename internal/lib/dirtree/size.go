@@ -26,7 +26,7 @@ func size(ctx context.Context, parent int, name string, device uint64, depth int
 	}
 	total := stat.Blocks * 512
 	if stat.Mode&unix.S_IFMT != unix.S_IFDIR {
-		return total / max(1, int64(stat.Nlink)), nil
+		return total / max(1, int64(stat.Nlink)), nil // Each hard link counts for its share of the file.
 	}
 	if depth > maxDepth {
 		return 0, ErrTooDeep
@@ -36,7 +36,8 @@ func size(ctx context.Context, parent int, name string, device uint64, depth int
 		return total, nil
 	}
 	defer dir.Close()
-	for fd := int(dir.Fd()); err == nil && ctx.Err() == nil; {
+	fd := int(dir.Fd())
+	for err == nil && ctx.Err() == nil {
 		var names []string
 		names, err = dir.Readdirnames(256)
 		for _, child := range names {

@@ -22,8 +22,11 @@ func walk(ctx context.Context, parent int, name string, visit Visitor, depth int
 	if err := unix.Fstatat(parent, name, &stat, unix.AT_SYMLINK_NOFOLLOW); err != nil {
 		return unlessSkipped(err)
 	}
-	if err := visit(parent, name, &stat); err != nil || stat.Mode&unix.S_IFMT != unix.S_IFDIR {
+	if err := visit(parent, name, &stat); err != nil {
 		return err
+	}
+	if stat.Mode&unix.S_IFMT != unix.S_IFDIR {
+		return nil
 	}
 	if depth > maxDepth {
 		return ErrTooDeep
@@ -33,7 +36,8 @@ func walk(ctx context.Context, parent int, name string, visit Visitor, depth int
 		return unlessSkipped(err)
 	}
 	defer dir.Close()
-	for fd := int(dir.Fd()); ctx.Err() == nil; {
+	fd := int(dir.Fd())
+	for ctx.Err() == nil {
 		names, err := dir.Readdirnames(256)
 		if err != nil {
 			return unlessSkipped(err)

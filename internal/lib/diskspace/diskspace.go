@@ -42,13 +42,14 @@ func (s Space) UsedInodes() float64 {
 }
 
 // Shortage returns what the file system is short of, without the mount point. It returns the zero value if there is
-// enough room. before is the previous result: it stands while little has changed, so that a disk at a threshold isn't
-// reported anew with each file.
+// enough room. before is the previous result. Shortage keeps it while little has changed, so that a disk at a
+// threshold isn't reported again for each file.
 func (s Space) Shortage(before api.LowDisk) api.LowDisk {
 	const typicalFile = 1 << 20 // lets inodes share the thresholds for bytes
+	const maxInodes = 1 << 40   // keeps the products below from overflowing
 	now := shortage(s.Free, s.Size, before.Level)
-	if inodes := shortage(min(s.FreeInodes, 1<<40)*typicalFile, min(s.Inodes, 1<<40)*typicalFile,
-		before.Level); inodes.Level.Exceeds(now.Level) {
+	inodes := shortage(min(s.FreeInodes, maxInodes)*typicalFile, min(s.Inodes, maxInodes)*typicalFile, before.Level)
+	if inodes.Level.Exceeds(now.Level) {
 		now = inodes
 		now.Inodes = true
 	}
@@ -60,16 +61,17 @@ func (s Space) Shortage(before api.LowDisk) api.LowDisk {
 	return now
 }
 
-// shortage goes by both the share and the amount that is free, because a tenth of a large disk is still plenty.
+// shortage considers both the share and the amount that is free, because a tenth of a large disk is still plenty.
 func shortage(free, size int64, before api.DiskLevel) api.LowDisk {
-	for _, t := range []struct {
+	thresholds := []struct {
 		level        api.DiskLevel
 		limit, leave int64 // The level begins below limit, and ends at leave.
 	}{
 		{api.DiskFull, min(size/100, 100<<20), min(size/50, 200<<20)},
 		{api.DiskCritical, min(size/100*3, 5<<30), min(size/100*4, 6<<30)},
 		{api.DiskLow, min(size/10, 50<<30), min(size/100*11, 55<<30)},
-	} {
+	}
+	for _, t := range thresholds {
 		persists := free < t.leave && !t.level.Exceeds(before)
 		if free < t.limit || persists {
 			return api.LowDisk{Level: t.level, Percent: 100 - int(100*float64(free)/float64(size))}

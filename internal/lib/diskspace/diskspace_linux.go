@@ -11,8 +11,9 @@ func inMemory(fs *unix.Statfs_t) bool {
 }
 
 // Reserve allocates the blocks of the first size bytes of a file, without changing its length. Writes to them then
-// succeed although the disk is full. Unlike a spare file that is deleted in need, this leaves no moment at which the
-// program that has filled the disk could take the room. File systems that copy on write don't keep the promise.
+// succeed although the disk is full. A spare file that is deleted when needed would not be as safe, because the
+// program that has filled the disk could take the freed room first. Reserve gives no guarantee on file systems that
+// copy on write.
 func Reserve(f *os.File, size int64) error {
 	return unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, 0, size)
 }

@@ -40,7 +40,8 @@ func (d Destination) Extract(r io.Reader) error {
 	}
 	name := cmp.Or(d.Name, Name(top.Name))
 	parent, err := d.OpenDir(d.Path)
-	mayNameCopy := isDir || !strings.HasSuffix(d.Path, "/") // rather than the directory that gets it
+	// If Path is not an existing directory, it names the copy. A file can't take a name that ends with a slash.
+	mayNameCopy := isDir || !strings.HasSuffix(d.Path, "/")
 	if err != nil && mayNameCopy {
 		name = path.Base(d.Path)
 		parent, err = d.OpenDir(path.Dir(path.Clean(d.Path)) + "/")

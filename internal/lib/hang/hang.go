@@ -44,7 +44,8 @@ func (c Conn) Write(p []byte) (written int, err error) {
 }
 
 func (c Conn) await(transfer func([]byte) (int, error), p []byte) (int, error) {
-	for idle, total := time.Duration(0), time.Duration(0); idle < c.Limit && total < c.Limit+maxBusy; total += step {
+	var idle, total time.Duration
+	for idle < c.Limit && total < c.Limit+maxBusy {
 		_ = c.Stream.SetDeadline(time.Now().Add(step)) // The transfer reports a closed stream.
 		n, err := transfer(p)
 		switch {
@@ -55,6 +56,7 @@ func (c Conn) await(transfer func([]byte) (int, error), p []byte) (int, error) {
 		case !busy(c.PID):
 			idle += step
 		}
+		total += step
 	}
 	return 0, os.ErrDeadlineExceeded
 }

@@ -34,8 +34,10 @@ func ParseLogSearch(v url.Values) (api.LogSearch, error) {
 	r, err := ParseLogRequest(v)
 	q := api.LogSearch{Grep: v.Get("grep"), Since: r.Since, Tail: max(r.Tail, 0), Stream: r.Stream, Part: r.Part,
 		Task: v.Get("task"), Allocation: v.Get("allocation")}
-	if s := v.Get("until"); s != "" && q.Until.UnmarshalText([]byte(s)) != nil {
-		return q, api.Errorf(api.CodeInvalid, "until must be a timestamp such as 2026-11-23T10:00:00Z, got %.40q", s)
+	if s := v.Get("until"); s != "" {
+		if err := q.Until.UnmarshalText([]byte(s)); err != nil {
+			return q, api.Errorf(api.CodeInvalid, "until must be a timestamp such as 2026-11-23T10:00:00Z, got %.40q", s)
+		}
 	}
 	if s := v.Get("context"); s != "" {
 		lines, err := strconv.Atoi(s)
@@ -94,7 +96,7 @@ func ReadLogEntries(body io.ReadCloser) iter.Seq[api.LogEntry] {
 	return func(yield func(api.LogEntry) bool) {
 		defer body.Close()
 		lines := bufio.NewScanner(body)
-		lines.Buffer(nil, 7*api.MaxSearchLine) // An escaped byte takes six.
+		lines.Buffer(nil, 7*api.MaxSearchLine) // In JSON, an escaped byte takes up to six bytes.
 		var err error
 		for err == nil && lines.Scan() {
 			var e api.LogEntry

@@ -80,6 +80,7 @@ func Splice(ctx context.Context, a, b io.ReadWriteCloser) {
 		copying.Go(func() {
 			defer closeBoth()
 			// Errors can be ignored because both sides will see the connection close.
+			// The wrappers hide ReadFrom and WriteTo, which would make CopyBuffer ignore its buffer.
 			to, from := struct{ io.Writer }{pair[0]}, struct{ io.Reader }{pair[1]}
 			if _, err := io.CopyN(to, from, bulkAfter); err == nil {
 				_, _ = io.CopyBuffer(to, from, make([]byte, BulkBuffer))

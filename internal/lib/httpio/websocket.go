@@ -68,7 +68,8 @@ func (s *WebSocket) Serve(h http.Handler, r *http.Request) {
 	defer s.CloseNow()
 	w := &errorRecorder{header: http.Header{}}
 	h.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), webSocketKey{}, s)))
-	if e := new(api.Error); json.Unmarshal(w.body.Bytes(), e) == nil && e.Code != "" {
+	e := new(api.Error)
+	if err := json.Unmarshal(w.body.Bytes(), e); err == nil && e.Code != "" {
 		s.Fail(e)
 		return
 	}

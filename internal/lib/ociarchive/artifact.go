@@ -37,9 +37,9 @@ func Pack(ctx context.Context, layers ...func(io.Writer) error) (*Archive, error
 		err = a.addLayer(ctx, layers[i])
 	}
 	if err == nil {
-		a.Config, err = a.addBlob(bytes.NewReader(fmt.Appendf(nil,
-			`{"architecture":%q,"os":"linux","rootfs":{"type":"layers","diff_ids":["%s"]}}`,
-			a.Architecture, strings.Join(a.layers, `","`))))
+		const format = `{"architecture":%q,"os":"linux","rootfs":{"type":"layers","diff_ids":["%s"]}}`
+		config := fmt.Appendf(nil, format, a.Architecture, strings.Join(a.layers, `","`))
+		a.Config, err = a.addBlob(bytes.NewReader(config))
 	}
 	if err != nil {
 		a.Close()
@@ -51,7 +51,8 @@ func Pack(ctx context.Context, layers ...func(io.Writer) error) (*Archive, error
 func (a *Archive) addLayer(ctx context.Context, write func(io.Writer) error) error {
 	r, w := io.Pipe()
 	defer r.Close()
-	defer context.AfterFunc(ctx, func() { w.CloseWithError(ctx.Err()) })()
+	stop := context.AfterFunc(ctx, func() { w.CloseWithError(ctx.Err()) })
+	defer stop()
 	go func() { w.CloseWithError(write(w)) }()
 	layer, err := a.addBlob(r)
 	a.layers = append(a.layers, layer.Digest)

@@ -17,6 +17,17 @@ const (
 	recordPrefix = 64 // bytes; enough for the time of a transaction
 	alignment    = 8
 
+	// These are offsets in a page's header.
+	pageFlagsAt     = 2
+	pageAddressAt   = 8
+	pageRemainingAt = 16 // how many bytes are left of a record from the previous page
+
+	// These are offsets in a record's header.
+	recordInfoAt    = 16
+	recordManagerAt = 17
+
+	preparedTimeAt = 16 // offset of the time in the data of opPrepare
+
 	transactionManager = 1
 	operationMask      = 0x70
 	opPrepare          = 0x10
@@ -63,17 +74,20 @@ func (f *finder) scan(at LSN, page []byte) error {
 	if len(page) < shortPageHeader || le.Uint16(page) == 0 { // pg_switch_wal leaves the rest of a segment empty.
 		return nil
 	}
-	if LSN(le.Uint64(page[8:])) != at {
+	if LSN(le.Uint64(page[pageAddressAt:])) != at {
 		return ErrFormat
 	}
-	flags, offset, remaining := le.Uint16(page[2:]), int64(shortPageHeader), int64(0)
+	flags := le.Uint16(page[pageFlagsAt:])
+	offset := int64(shortPageHeader)
+	var remaining int64 // bytes of the current record, from offset on
 	if flags&hasLongHeader != 0 {
 		offset = longPageHeader
 	}
 	if flags&continuesRecord != 0 { // Otherwise, a crash has cut off any record from the previous page.
-		remaining = int64(le.Uint32(page[16:]))
+		remaining = int64(le.Uint32(page[pageRemainingAt:]))
 	}
-	for size := int64(len(page)); offset+alignment <= size && !f.passed; remaining = 0 {
+	size := int64(len(page))
+	for offset+alignment <= size && !f.passed {
 		begins := remaining == 0
 		if begins {
 			f.record = f.record[:0]
@@ -82,7 +96,8 @@ func (f *finder) scan(at LSN, page []byte) error {
 				return nil
 			}
 		}
-		if part := page[offset:min(offset+remaining, size)]; begins || len(f.record) > 0 {
+		part := page[offset:min(offset+remaining, size)]
+		if begins || len(f.record) > 0 {
 			f.record = append(f.record, part[:min(len(part), recordPrefix-len(f.record))]...)
 		}
 		offset = (offset + remaining + alignment - 1) &^ (alignment - 1)
@@ -92,6 +107,7 @@ func (f *finder) scan(at LSN, page []byte) error {
 		if err := f.finishRecord(at + LSN(offset)); err != nil {
 			return err
 		}
+		remaining = 0
 	}
 	return nil
 }
@@ -101,17 +117,19 @@ func (f *finder) finishRecord(end LSN) error {
 	if len(r) < recordHeader {
 		return nil
 	}
-	if r[17] != transactionManager || r[16]&operationMask > opAbortPrepared {
+	operation := r[recordInfoAt] & operationMask
+	if r[recordManagerAt] != transactionManager || operation > opAbortPrepared {
 		return nil
 	}
 	offset := dataOffset(r)
-	if r[16]&operationMask == opPrepare {
-		offset += 16
+	if operation == opPrepare {
+		offset += preparedTimeAt
 	}
 	if offset+8 > len(r) {
 		return ErrFormat
 	}
-	f.passed = time.UnixMicro(epoch + int64(binary.LittleEndian.Uint64(r[offset:]))).After(f.moment)
+	sinceEpoch := int64(binary.LittleEndian.Uint64(r[offset:]))
+	f.passed = time.UnixMicro(epoch + sinceEpoch).After(f.moment)
 	if !f.passed {
 		f.end = end
 	}
@@ -148,7 +166,10 @@ func SystemOf(control []byte) uint64 {
 // WillReplay reports whether the file global/pg_control is that of the given database while it was running. After a
 // clean shutdown, PostgreSQL would ignore any further log.
 func WillReplay(control []byte, system uint64) bool {
+	const stateAt = 16 // offset of the database's state, which has four bytes
 	const inProduction = 6
-	le := binary.LittleEndian
-	return len(control) >= 20 && SystemOf(control) == system && le.Uint32(control[16:]) == inProduction
+	if len(control) < stateAt+4 || SystemOf(control) != system {
+		return false
+	}
+	return binary.LittleEndian.Uint32(control[stateAt:]) == inProduction
 }

@@ -79,9 +79,11 @@ func (s Span) writeSegment(w io.Writer, segment LSN, own, log io.Reader) error {
 			} else if err != nil {
 				return err
 			}
-			// The copy may have more of the last page than the log. Otherwise, the rest is from a recycled segment.
+			// If the copy's page starts with the log's bytes, keep it: it may have more of the last page than the log.
+			// Otherwise, its content is from a recycled segment, so replace all of it.
 			if !bytes.HasPrefix(page, added) {
-				clear(page[copy(page, added):])
+				n := copy(page, added)
+				clear(page[n:])
 			}
 		}
 		if _, err := w.Write(page); err != nil {

@@ -55,14 +55,15 @@ func Protect() {
 	}
 }
 
-// Demote takes the agent's advantages from a child that does heavy work which can be repeated. It does what it has the
-// right to.
+// Demote removes the agent's memory protection and CPU weight from a child that does heavy work which can be repeated.
+// It skips the changes that the process has no permission for.
 func Demote(pid int) {
 	_ = SetScore(pid, Expendable)
 	groups, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
 	if root := favoringHierarchy("/sys/fs/cgroup", string(groups)); root != "" {
 		// The child gets a cgroup beside those of the tasks that aren't containers.
-		if dir := filepath.Join(root, "cube", "background"); os.MkdirAll(dir, 0o755) == nil {
+		dir := filepath.Join(root, "cube", "background")
+		if err := os.MkdirAll(dir, 0o755); err == nil {
 			_ = writeNumber(filepath.Join(dir, "cgroup.procs"), pid)
 		}
 	}
@@ -71,14 +72,17 @@ func Demote(pid int) {
 // favoringHierarchy returns the hierarchy in which a process has more than the default CPU weight, or "". groups is the
 // content of /proc/PID/cgroup.
 func favoringHierarchy(root, groups string) string {
+	const defaultWeight = 100  // in cgroup v2
+	const defaultShares = 1024 // in cgroup v1
 	for line := range strings.Lines(groups) {
 		_, rest, _ := strings.Cut(strings.TrimSpace(line), ":")
 		controllers, path, _ := strings.Cut(rest, ":")
-		if controllers == "" && readNumber(filepath.Join(root, path, "cpu.weight")) > 100 {
+		if controllers == "" && readNumber(filepath.Join(root, path, "cpu.weight")) > defaultWeight {
 			return root
 		}
-		if v1 := filepath.Join(root, "cpu"); slices.Contains(strings.Split(controllers, ","), "cpu") &&
-			readNumber(filepath.Join(v1, path, "cpu.shares")) > 1024 {
+		v1 := filepath.Join(root, "cpu")
+		controlsCPU := slices.Contains(strings.Split(controllers, ","), "cpu")
+		if controlsCPU && readNumber(filepath.Join(v1, path, "cpu.shares")) > defaultShares {
 			return v1
 		}
 	}

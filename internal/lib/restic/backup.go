@@ -40,8 +40,8 @@ type Pass struct {
 	Progress      func(copied, total int64)
 }
 
-// Backup is a backup in progress. It holds restic's snapshots back, so that the repository never has one that is
-// incomplete or inconsistent, and which a user of plain restic could take for the latest backup.
+// Backup is a backup in progress. It holds restic's snapshots back, so that the repository never has an incomplete or
+// inconsistent one. A user of plain restic could mistake such a snapshot for the latest backup.
 type Backup struct {
 	session *session
 	next    http.Handler
@@ -193,6 +193,7 @@ func (b *Backup) readError(m message, start time.Time) error {
 	case strings.HasSuffix(text, syscall.ENOENT.Error()), err == syscall.ENOTDIR:
 		err = syscall.ENOENT
 	case text != "" && !strings.Contains(text, "changed type"):
+		// Keep what follows the last ": ". The added space shifts the index, so that text without one stays whole.
 		err = errors.New(text[strings.LastIndex(" "+text, ": ")+1:])
 	case err == nil && time.Unix(created.Sec, int64(created.Nsec)).After(start): // The file was replaced.
 		err = syscall.ENOENT

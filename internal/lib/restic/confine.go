@@ -22,15 +22,17 @@ func onOwnThread(f func() error) error {
 			result <- f()
 			return
 		}
-		defer runtime.UnlockOSThread() // The main thread can't end, and /proc/self shows its namespace.
+		// This is the main thread. It can't end, and /proc/self shows its namespace. Keep it locked, so that the next
+		// attempt gets another thread.
+		defer runtime.UnlockOSThread()
 		result <- onOwnThread(f)
 	}()
 	return <-result
 }
 
 // confine builds a root directory with nothing but dir, the program, the system's libraries and temporary files in
-// memory. A task can swap a directory for a symbolic link while restic reads it, and a snapshot can have a link where
-// restic will write, but neither leads anywhere else.
+// memory. Symbolic links then can't lead to the host's files. That matters because a task can replace a directory with
+// a link while restic reads it, and a snapshot can have a link where restic will write.
 func (s *session) confine(dir *directory) error {
 	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
 		return fmt.Errorf("the agent may not create a mount namespace: %w", err)

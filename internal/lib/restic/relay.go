@@ -58,7 +58,8 @@ func startRelay(ctx context.Context, next http.Handler, abort func(error)) (*rel
 func (r *relay) url() string { return "http://cube:" + r.token + "@" + r.address + "/" }
 
 func (r *relay) ServeHTTP(w http.ResponseWriter, req *http.Request) {
-	if _, token, _ := req.BasicAuth(); subtle.ConstantTimeCompare([]byte(token), []byte(r.token)) != 1 {
+	_, token, _ := req.BasicAuth()
+	if subtle.ConstantTimeCompare([]byte(token), []byte(r.token)) != 1 {
 		w.Header().Set("Connection", "close")
 		w.WriteHeader(http.StatusUnauthorized)
 		return
@@ -72,14 +73,18 @@ func (r *relay) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	key := req.Method + req.URL.Path
-	if err := answer.failure(req); err == nil {
+	err := answer.failure(req)
+	if err == nil {
 		delete(r.failed, key)
-	} else if req.Method != http.MethodDelete || r.failed[http.MethodPost+req.URL.Path] == nil {
-		// restic tries to delete a file whose upload has failed, and that may be refused.
-		r.failed[key] = append(r.failed[key], err)
-		if len(r.failed[key]) >= maxAttempts {
-			r.abort(err)
-		}
+		return
+	}
+	uploadFailed := r.failed[http.MethodPost+req.URL.Path] != nil
+	if req.Method == http.MethodDelete && uploadFailed {
+		return // restic tries to delete a file whose upload has failed, and that may be refused.
+	}
+	r.failed[key] = append(r.failed[key], err)
+	if len(r.failed[key]) >= maxAttempts {
+		r.abort(err)
 	}
 }
 

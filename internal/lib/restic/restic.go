@@ -60,11 +60,13 @@ func (r Repository) Init(ctx context.Context) error {
 			return fmt.Errorf("%w: the repository's config file is missing", ErrDamaged)
 		}
 		keys, err := s.relay.list(ctx, "keys/") // an interrupted attempt can leave one, which restic would refuse
-		for i := 0; err == nil && i < len(keys); i++ {
-			_, err = s.relay.request(ctx, http.MethodDelete, "keys/"+keys[i].Name, nil)
-		}
 		if err != nil {
 			return err
+		}
+		for _, key := range keys {
+			if _, err := s.relay.request(ctx, http.MethodDelete, "keys/"+key.Name, nil); err != nil {
+				return err
+			}
 		}
 		return s.run(ctx, command{args: []string{"init"}})
 	})

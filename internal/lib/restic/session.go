@@ -159,12 +159,19 @@ func (s *session) explain(line string) error {
 
 func showsFullDisk(line string) bool { return strings.Contains(line, syscall.ENOSPC.Error()) }
 
-// showsDamage goes by restic's words, because its exit code is the same for all failures.
+// showsDamage looks at restic's message, because its exit code is the same for all failures.
 func showsDamage(line string) bool {
-	return slices.ContainsFunc([]string{"repository contains errors", "ciphertext verification failed",
-		"invalid data returned", "does not match", "LoadIndex returned errors", "not found in repo",
-		"not found in index", "wrong password or no key found"},
-		func(words string) bool { return strings.Contains(line, words) })
+	signs := []string{
+		"repository contains errors",
+		"ciphertext verification failed",
+		"invalid data returned",
+		"does not match",
+		"LoadIndex returned errors",
+		"not found in repo",
+		"not found in index",
+		"wrong password or no key found",
+	}
+	return slices.ContainsFunc(signs, func(words string) bool { return strings.Contains(line, words) })
 }
 
 // output splits the program's output into lines, and keeps those that can explain a failure.

@@ -36,9 +36,9 @@ const (
 // VerifyIndexes checks index files from an untrusted writer, before they are added to the repository. They may only
 // name the given packs, once each. It reads those packs, which must hold exactly what the indexes say.
 //
-// restic believes every index. One that calls junk a copy of stored data spoils all snapshots with that data, and a
-// prune may delete the real copy. Check won't serve: it can't be limited to some packs, and only sees an index once all
-// readers do.
+// restic trusts every index. A forged index could claim that junk is a copy of stored data. That would damage all
+// snapshots with that data, and a prune could delete the real copy. Check can't prevent this: it can't be limited to
+// some packs, and it only sees an index when all other readers see it too.
 func (r Repository) VerifyIndexes(ctx context.Context, indexes iter.Seq2[[]byte, error], packs []string) error {
 	unclaimed := map[string]bool{}
 	for _, id := range packs {
@@ -125,13 +125,26 @@ func (k *masterKey) parseIndex(file []byte) ([]indexedPack, error) {
 			return nil, err
 		}
 	}
-	var index struct{ Packs []indexedPack }
-	// JSON can be read in several ways, for example if a key is repeated. restic's own spelling has only one meaning.
-	if bytes.Count(text, []byte(",")) > len(text)/minFieldJSON || json.Unmarshal(text, &index) != nil ||
-		!bytes.Equal(bytes.TrimSuffix(text, []byte("\n")), encodeIndex(index.Packs)) {
+	packs, ok := decodeIndex(text)
+	if !ok {
 		return nil, errors.New("no known version of restic writes this format: check the node and its restic")
 	}
-	return index.Packs, nil
+	return packs, nil
+}
+
+// decodeIndex only accepts the exact text that restic writes. Other JSON can be read in several ways, for example if a
+// key is repeated.
+func decodeIndex(text []byte) (packs []indexedPack, ok bool) {
+	tooDense := bytes.Count(text, []byte(",")) > len(text)/minFieldJSON
+	if tooDense {
+		return nil, false
+	}
+	var index struct{ Packs []indexedPack }
+	if err := json.Unmarshal(text, &index); err != nil {
+		return nil, false
+	}
+	canonical := bytes.Equal(bytes.TrimSuffix(text, []byte("\n")), encodeIndex(index.Packs))
+	return index.Packs, canonical
 }
 
 func encodeIndex(packs []indexedPack) []byte {

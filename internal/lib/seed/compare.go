@@ -16,8 +16,9 @@ func (l Listing) HasFiles() bool {
 	return false
 }
 
-// Compare returns the paths that a user has added, changed or deleted since base, where l is what this computer has.
-// missing has the files that l lacks and that Git didn't track. Those are no edits, because no other checkout has them.
+// Compare returns the paths that a user has added, changed or deleted since base. l lists the files on this computer.
+// missing has the files that l lacks and that Git didn't track. They don't count as edits, because Git doesn't copy
+// them to other checkouts.
 func (l Listing) Compare(base Listing) (edits, missing []string) {
 	for _, name := range l.Names() {
 		if !l.Entries[name].same(base.Entries[name]) {
@@ -49,7 +50,8 @@ func (e Entry) same(o Entry) bool {
 	return sameContent && e.Kind == o.Kind && e.Mode == o.Mode && e.UID == o.UID && e.GID == o.GID
 }
 
-// Inherit gives l what Git doesn't carry from another checkout: owners, modes and empty directories.
+// Inherit copies owners, modes and empty directories from base to l, if they come from another checkout. Git doesn't
+// store them.
 func (l Listing) Inherit(base Listing) {
 	hadFiles := map[string]bool{}
 	for _, name := range slices.Backward(base.Names()) {
@@ -82,14 +84,15 @@ func (e Entry) withPermissionsOf(old Entry) Entry {
 		return e
 	}
 	if executable {
-		e.Mode |= e.Mode & 0o444 >> 2
+		e.Mode |= (e.Mode & 0o444) >> 2 // Whoever may read the file may also execute it.
 	} else {
 		e.Mode &^= 0o111
 	}
 	return e
 }
 
-// Keep takes over an entry of base with its directories, unless l has something else in the place of one.
+// Keep copies an entry and its parent directories from base to l. It skips the entry if l already has it, or if one of
+// the parents is not a directory in l.
 func (l Listing) Keep(base Listing, name string) {
 	if l.Entries[name].Kind != "" {
 		return

@@ -172,9 +172,11 @@ func (l Listing) Size() (size int64) {
 func OfNames(files []string) Listing {
 	l := Listing{Entries: map[string]Entry{}}
 	for _, name := range files {
-		for kind := File; l.Entries[name].Kind == ""; name = path.Dir(name) {
+		kind := File
+		for l.Entries[name].Kind == "" { // Add the file, and then its missing parents.
 			l.Entries[name] = Entry{Kind: kind}
 			kind = Dir
+			name = path.Dir(name)
 		}
 	}
 	return l

@@ -14,7 +14,7 @@ const freeBytes = 32 << 10
 // Account counts the bytes that one request holds, until it is closed. It is safe for concurrent use.
 //
 // The pool follows the Soft rule, except that a request may grow as long as the other requests are below the limit.
-// So nothing is too large to pass eventually, and whoever calls Charge must limit what one request can ask for.
+// So a request of any size passes eventually. The caller of Charge must therefore limit the size of one request.
 type Account struct {
 	Pool   *Pool
 	Holder string

@@ -2,7 +2,8 @@
 // lock out the others. A Rule decides who may have more, and a Pool does the counting. website/docs/reference/limits.md
 // lists the shared resources that users may run out of.
 //
-// A cluster is for one team, so shares among namespaces only contain accidents. Give a new resource a plain limit.
+// A cluster is for one team, so shares among namespaces only guard against accidents. Give a new resource a plain
+// limit.
 package share
 
 import "cube/api"
