@@ -239,15 +239,15 @@ func (p *parser) readEnvFile(name string, env map[string]string, lookup shell.Lo
 // costPerEnvLine is what it costs to keep, sort and validate a line of an env file, in bytes.
 const costPerEnvLine = 128
 
-// setValue returns the value that a variable was set to. As in Compose, env files don't see defaults.
-func (p *parser) setValue(name string) (string, bool) {
+// lookupInput returns the value that a variable was set to. As in Compose, env files don't see defaults.
+func (p *parser) lookupInput(name string) (string, bool) {
 	text, ok := p.inputs[name]
 	return text, ok
 }
 
 // readVariableFiles sets the variables that have an env_file and that the user hasn't set.
 func (p *parser) readVariableFiles() {
-	given := p.setValue
+	given := p.lookupInput
 	found := map[string]string{}
 	files := map[string]map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(p.variables)) {

@@ -46,7 +46,7 @@ func (p *parser) bindFunctions() map[string]function.Function {
 // call checks the arguments, calls the function and checks the result.
 func (p *parser) call(b builtin, given []cty.Value) (cty.Value, error) {
 	all := cty.TupleVal(given)
-	if err := p.admit(all, errLargeArguments); err != nil {
+	if err := p.chargeAndCheck(all, errLargeArguments); err != nil {
 		return cty.NilVal, err
 	}
 	// Many functions convert their arguments to a common type. That takes quadratic time; see chargedBranch.
@@ -76,11 +76,11 @@ func (p *parser) call(b builtin, given []cty.Value) (cty.Value, error) {
 	if !result.IsWhollyKnown() {
 		return cty.NilVal, errors.New("the arguments must not be null")
 	}
-	return result, p.admit(result, errLargeResult)
+	return result, p.chargeAndCheck(result, errLargeResult)
 }
 
-// admit charges for a value that enters or leaves a function, and checks that the value is safe to work with.
-func (p *parser) admit(v cty.Value, tooLarge error) error {
+// chargeAndCheck charges for a value that enters or leaves a function, and checks that the value is safe to work with.
+func (p *parser) chargeAndCheck(v cty.Value, tooLarge error) error {
 	if err := p.spend(costOf(v)); err != nil {
 		return err
 	}

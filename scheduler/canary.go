@@ -14,7 +14,7 @@ func (c *reconciler) startCanaries(r *request, slots []slot, p *updateProgress, 
 		return slices.DeleteFunc(slices.Clone(indexes), func(i int) bool { return c.evicting(slots[i].last) != nil })
 	}
 	missing := min(canaries, len(slots)) - p.current
-	next := firstFree(missing, 0, notDraining(p.healthy), notDraining(p.unhealthy))
+	next := takeUpToLimit(missing, 0, notDraining(p.healthy), notDraining(p.unhealthy))
 	rest := c.startSuccessors(r, slots, next, true)
 	if len(rest) > 0 && !c.displacePreviews(r, &slots[rest[0]]) {
 		c.explainNoRoomForBoth(r, slots, next, rest, "canary")

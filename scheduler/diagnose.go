@@ -50,15 +50,15 @@ func Diagnose(s State, job *api.Job, task string, o Options) api.TaskDiagnosis {
 		}
 		d.Nodes = append(d.Nodes, nd)
 	}
-	demote(d.Nodes, int(r.soleNode()))
+	demote(d.Nodes, int(r.nodeOfRemainingInstances()))
 	d.Nearest = r.nearest(d.Nodes)
 	d.RawAdvice = advice
 	r.diagnoseQuota(&d, s.Quota(job.RootNamespace()))
 	return d
 }
 
-// demote ranks a service's soleNode behind the best other node, as placer.next does. The user sees the penalty as a
-// spread cost. sole may be -1.
+// demote ranks the node that runs all of a service's instances behind the best other node, as placer.next does. The
+// user sees the penalty as a spread cost. sole may be -1.
 func demote(nodes []api.NodeDiagnosis, sole int) {
 	if sole < 0 || nodes[sole].Score == nil {
 		return

@@ -226,7 +226,7 @@ func (p *drainProgress) next(m api.Migrate) []int {
 	if m.Order == api.OrderStopFirst {
 		busy += len(p.failed) + len(p.stuck)
 	}
-	return firstFree(max(1, m.MaxParallel), busy, p.unhealthy, p.healthy, p.last)
+	return takeUpToLimit(max(1, m.MaxParallel), busy, p.unhealthy, p.healthy, p.last)
 }
 
 // drainProgress groups the slots by migration status.

@@ -66,7 +66,7 @@ func (r *request) requireDriver() {
 	// A console may start on a full disk, because it may be the only way to delete the task's files.
 	if r.job.IsConsole() && hasFilesOnNode(r.task) {
 		key += " on a full disk"
-		lacks = func(n *api.Node) api.Reason { return need.Lacks(withRoom(n, need.Driver)) }
+		lacks = func(n *api.Node) api.Reason { return need.Lacks(withoutFullDisk(n, need.Driver)) }
 	}
 	r.addFixed(key, filter{Filter: api.Filter{Kind: api.FilterDriver, Name: need.Driver}},
 		func(n *api.Node) bool { return lacks(n) == "" }, lacks)
@@ -75,8 +75,8 @@ func (r *request) requireDriver() {
 // hasFilesOnNode reports whether the task has volumes or writes to host paths.
 func hasFilesOnNode(t *api.Task) bool { return len(t.Volumes) > 0 || len(t.WrittenHostPaths()) > 0 }
 
-// withRoom returns the node as it would be for one of its drivers if no disk were full.
-func withRoom(n *api.Node, driver string) *api.Node {
+// withoutFullDisk returns the node as it would be for one of its drivers if no disk were full.
+func withoutFullDisk(n *api.Node, driver string) *api.Node {
 	d := n.Drivers[driver]
 	if d.Fault != api.FaultFull {
 		return n

@@ -111,7 +111,7 @@ type placer struct {
 // next reserves resources for a slot on the best node; see ranking.nextAvoiding. Whatever the scores say, it also
 // avoids the node that has all the other instances of a service. The task's counts must be up to date.
 func (p *placer) next(r *request, slot uint32, avoid []int32) (node int, given grant, ok bool) {
-	if sole := r.soleNode(); sole >= 0 {
+	if sole := r.nodeOfRemainingInstances(); sole >= 0 {
 		avoid = append(slices.Clip(avoid), sole)
 	}
 	r = r.forSlot(slot).awayFromSiblings()

@@ -37,8 +37,8 @@ func (h *search) findBest(t *movableTask) {
 	k := newRanking(r, a.score, rows)
 	a.spreads = k.spreads
 	fronts := h.fronts(k)
-	a.crowded = r.soleNode() >= 0
-	if h.rotates(t.job) && !a.crowded {
+	a.colocated = r.nodeOfRemainingInstances() >= 0
+	if h.usesRoundRobin(t.job) && !a.colocated {
 		return
 	}
 	seen := map[int]bool{}
@@ -101,7 +101,7 @@ type scores struct {
 	*request
 	base, score scoring
 	spreads     []spreadTable
-	crowded     bool // the task has several instances, and all are on one node
+	colocated   bool // the task has several instances, and all are on one node
 }
 
 // spreadCost returns the cost of the task's spreads for a node with the given spread values.
@@ -140,10 +140,10 @@ func (h *search) bestFor(t *movableTask, a *scores, k *ranking, fronts []front, 
 	if best.node < 0 {
 		return o
 	}
-	if !a.crowded && !better(best, stay) {
+	if !a.colocated && !better(best, stay) {
 		return o
 	}
-	if !a.crowded && best.node == a.soleNode() {
+	if !a.colocated && best.node == a.nodeOfRemainingInstances() {
 		return o // The service would lose its second node.
 	}
 	to := int(best.node)
@@ -151,7 +151,7 @@ func (h *search) bestFor(t *movableTask, a *scores, k *ranking, fronts []front, 
 	penalty := a.spreadCost(at(from)) - a.spreadCost(at(to))
 	own := a.base(to) - a.base(from)
 	o.why = [3]float64{own, o.gain - penalty - own, penalty}
-	o.separates = a.crowded
+	o.separates = a.colocated
 	if !o.separates && h.clusterGain(t, a, from, to, o.gain-own) <= 0 {
 		return option{}
 	}

@@ -250,13 +250,13 @@ func (h *search) addJob(job *api.Job) {
 // unsettled returns the reason the job cannot be rebalanced, or "" if it can. rows holds the instances that should be
 // running.
 func (h *search) unsettled(job *api.Job, rows []model.AllocationRow) api.Reason {
-	crowded := func(t *api.Task) bool { return onlyNode(h.state, job, t) >= 0 }
+	colocated := func(t *api.Task) bool { return nodeOfAllInstances(h.state, job, t) >= 0 }
 	switch {
 	case job.Type != api.JobService:
 		return reason.TypeNotMoved.New(string(job.Type))
 	case job.Together:
 		return reason.TogetherStays.New()
-	case h.rotates(job) && !slices.ContainsFunc(job.Tasks, crowded):
+	case h.usesRoundRobin(job) && !slices.ContainsFunc(job.Tasks, colocated):
 		return reason.RoundRobin.New()
 	}
 	if d := h.state.Deployment(job.Name); d != nil && d.Status.Active() {
@@ -280,9 +280,9 @@ func (h *search) unsettled(job *api.Job, rows []model.AllocationRow) api.Reason 
 	return ""
 }
 
-// rotates reports whether the job uses round-robin. For such a job, no node is better than another. Its instances only
-// move to give a service a second node.
-func (h *search) rotates(job *api.Job) bool {
+// usesRoundRobin reports whether the job uses round-robin. For such a job, no node is better than another. Its
+// instances only move to give a service a second node.
+func (h *search) usesRoundRobin(job *api.Job) bool {
 	return cmp.Or(job.Scheduler, h.options.Algorithm) == api.AlgorithmRoundRobin
 }
 

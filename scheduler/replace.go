@@ -106,9 +106,9 @@ func (s *slot) isUpdating() bool {
 	return s.beside == nil || s.beside.Version != s.last.Version
 }
 
-// firstFree takes slots from the lists, in order, until the concurrency limit is reached. busy is the number of
+// takeUpToLimit takes slots from the lists, in order, until the concurrency limit is reached. busy is the number of
 // replacements already in progress.
-func firstFree(limit, busy int, slots ...[]int) (next []int) {
+func takeUpToLimit(limit, busy int, slots ...[]int) (next []int) {
 	free := limit - busy
 	for _, some := range slots {
 		n := min(len(some), max(free, 0))

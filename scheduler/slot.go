@@ -210,7 +210,7 @@ func (c *reconciler) emptySlot(r *request, number uint32, in occupants) slot {
 
 // needsPrevious reports whether a vacant slot should get the previous version instead of the current one.
 func (c *reconciler) needsPrevious(r *request, s *slot) bool {
-	return r.before != nil && !c.hasMovedOn(r, s.number, s.last)
+	return r.before != nil && !c.ranCurrentVersion(r, s.number, s.last)
 }
 
 // mustWait reports whether a vacant slot has to wait for the task's dependencies or for a release step.

@@ -101,7 +101,7 @@ func (c *reconciler) oldIsStopping(s *slot) bool {
 // replaceOlder replaces as many outdated instances as the limit allows. Unhealthy instances are replaced first to
 // minimize disruption to healthy ones.
 func (c *reconciler) replaceOlder(r *request, slots []slot, p *updateProgress) {
-	next := firstFree(r.task.Update.MaxParallel, len(p.busy), p.unhealthy, standbysFirst(slots, p.healthy))
+	next := takeUpToLimit(r.task.Update.MaxParallel, len(p.busy), p.unhealthy, standbysFirst(slots, p.healthy))
 	c.replaceInOrder(r, slots, c.reload(r, slots, next))
 	if waits := append(p.busy, next...); len(waits) > 0 {
 		c.waitInUpdate(c.waitsFor(r.task, &slots[waits[0]]))
@@ -319,10 +319,10 @@ func (c *reconciler) previousRequest(r *request) *request {
 	return c.request(before, before.Task(r.task.Name))
 }
 
-// hasMovedOn reports whether a slot has already run the current version. Such a slot must not go back to r.before,
-// which would not see the new data. The slot's allocations may have been removed with their node, so a binding to a new
-// volume also counts as proof.
-func (c *reconciler) hasMovedOn(r *request, number uint32, last *model.AllocationRow) bool {
+// ranCurrentVersion reports whether a slot has already run the current version. Such a slot must not go back to
+// r.before, which would not see the new data. The slot's allocations may have been removed with their node, so a
+// binding to a new volume also counts as proof.
+func (c *reconciler) ranCurrentVersion(r *request, number uint32, last *model.AllocationRow) bool {
 	if last != nil && !c.outdated(r, last) {
 		return true
 	}

@@ -1,6 +1,6 @@
 package convert
 
-const writeImage = "set the image name here"
+const setImageAdvice = "set the image name here"
 
 // placeholder returns a placeholder image name, so that a task without a valid image can still be converted. The job
 // name is included to avoid accidentally matching a public image.
@@ -18,6 +18,6 @@ func (c *conversion) replaceImage(path []*node, why string) bool {
 	}
 	c.drop(image.origin, title(path), why, "")
 	image.value = name
-	image.note(writeImage)
+	image.note(setImageAdvice)
 	return true
 }

@@ -57,7 +57,7 @@ func (t *nomadTask) readConfig() {
 	}
 	if t.driver == "docker" && t.out.find("image") == nil {
 		image := t.out.attr("image", t.placeholder(), t.line)
-		t.annotate(image, t.line, t.path+".config.image", "no image is specified", writeImage)
+		t.annotate(image, t.line, t.path+".config.image", "no image is specified", setImageAdvice)
 	}
 }
 
@@ -67,7 +67,7 @@ func (t *nomadTask) readDocker(c *reader) {
 	if image := c.copyAs("image", t.out, "image"); image != nil {
 		image.value = regexp.MustCompile(`^"(https?|docker)://`).ReplaceAllString(image.value, `"`)
 	} else if c.attr("image") != nil { // copyAs has already recorded a finding
-		t.out.attr("image", t.placeholder(), c.line).note(writeImage)
+		t.out.attr("image", t.placeholder(), c.line).note(setImageAdvice)
 	}
 	c.skip("memory_swap") // see readSwap
 	options := &node{isBlock: true}

@@ -102,10 +102,10 @@ func (t *nomadTask) writePorts() {
 	}
 }
 
-// keepUDP adds a UDP port for each static port that probably needs one. Nomad publishes each port for both TCP and UDP,
-// and a job doesn't say which one the program uses. So keepUDP guesses from the port's label and numbers. It must be
-// called once the task has all of its ports.
-func (t *nomadTask) keepUDP() {
+// addUDPPorts adds a UDP port for each static port that probably needs one. Nomad publishes each port for both TCP and
+// UDP, and a job doesn't say which one the program uses. So addUDPPorts guesses from the port's label and numbers. It
+// must be called once the task has all of its ports.
+func (t *nomadTask) addUDPPorts() {
 	tcp := strings.Fields(`http https web www ui api admin db metrics grpc rpc tcp ssh smtp redis postgres mysql amqp
 		22 25 80 3000 3306 5432 5672 6379 8000 8080 9090 27017`)
 	udp := strings.Fields(`udp dns ntp snmp syslog statsd quic wireguard serf gossip 53 123 161 514 8125 51820`)

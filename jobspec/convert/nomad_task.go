@@ -62,7 +62,7 @@ func (n *nomad) readTask(b *hclsyntax.Block, g *group, from inherited) *nomadTas
 	}
 	t.completeSandbox()
 	t.writePorts()
-	t.keepUDP()
+	t.addUDPPorts()
 	for _, block := range slices.Concat(common.blocks, common.placement) {
 		t.out.children = append(t.out.children, block.clone())
 	}

@@ -16,7 +16,7 @@ func TestLogDoesNotWaitForAStalledOutput(t *testing.T) {
 		for _, line := range []string{"first\n", "second\n", long, "lost\n", "lost\n"} {
 			io.WriteString(log, line)
 		}
-		if took := time.Since(began); took > patience {
+		if took := time.Since(began); took > maxRunWait {
 			t.Errorf("logging took %s", took)
 		}
 		go func() {

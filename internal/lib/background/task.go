@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// patience is long enough for a healthy disk, and too short for a user to notice.
-	patience = 20 * time.Millisecond
+	// maxRunWait is long enough for a healthy disk, and too short for a user to notice.
+	maxRunWait = 20 * time.Millisecond
 	// flushTimeout is long enough for a busy disk.
 	flushTimeout = time.Second
 )
@@ -38,7 +38,7 @@ func (t *Task) Run() {
 	t.again = t.done != nil
 	if t.done == nil {
 		t.done = make(chan struct{})
-		t.overdue = time.Now().Add(patience)
+		t.overdue = time.Now().Add(maxRunWait)
 		go t.work()
 	}
 	done, overdue := t.done, t.overdue

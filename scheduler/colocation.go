@@ -7,10 +7,10 @@ import (
 	"cube/internal/model"
 )
 
-// soleNode returns the node that runs all remaining instances of a service. It returns -1 if no instance remains, or if
-// they run on several nodes. Instances that are stopping or being drained don't count. The next instance avoids this
-// node if it can. The task's counts must be up to date.
-func (r *request) soleNode() int32 {
+// nodeOfRemainingInstances returns the node that runs all remaining instances of a service. It returns -1 if no
+// instance remains, or if they run on several nodes. Instances that are stopping or being drained don't count. The next
+// instance avoids this node if it can. The task's counts must be up to date.
+func (r *request) nodeOfRemainingInstances() int32 {
 	sole := int32(-1)
 	if r.job.Type != api.JobService || r.task.Count < 2 {
 		return sole
@@ -27,9 +27,10 @@ func (r *request) soleNode() int32 {
 	return sole
 }
 
-// confinedTo returns the soleNode if another instance fits there and nowhere else. Otherwise, it returns -1.
+// confinedTo returns the result of nodeOfRemainingInstances if another instance fits there and nowhere else. Otherwise,
+// it returns -1.
 func (r *request) confinedTo() int {
-	sole := int(r.soleNode())
+	sole := int(r.nodeOfRemainingInstances())
 	if sole < 0 {
 		return -1
 	}
@@ -41,26 +42,26 @@ func (r *request) confinedTo() int {
 }
 
 // freesOtherNode reports whether stopping an instance makes room for one on a node other than the given one.
-func (r *request) freesOtherNode(old *model.AllocationRow, than int) bool {
-	return old.NodeOrdinal != than && r.fitsAfterStop(old)
+func (r *request) freesOtherNode(old *model.AllocationRow, except int) bool {
+	return old.NodeOrdinal != except && r.fitsAfterStop(old)
 }
 
 // freesOtherNodeSoon reports whether the update is about to stop an instance, and so makes room on a node other than
 // the given one.
-func (r *request) freesOtherNodeSoon(slots []slot, than int) bool {
+func (r *request) freesOtherNodeSoon(slots []slot, except int) bool {
 	return slices.ContainsFunc(slots, func(s slot) bool {
 		if s.isUpdating() {
-			return r.freesOtherNode(s.last, than)
+			return r.freesOtherNode(s.last, except)
 		}
 		secondInstanceStops := s.next == slotStopping && s.beside != nil
-		return secondInstanceStops && r.freesOtherNode(s.beside, than)
+		return secondInstanceStops && r.freesOtherNode(s.beside, except)
 	})
 }
 
 // otherNode returns a node other than the given one that has room for an instance, or -1.
-func (r *request) otherNode(than int) int {
+func (r *request) otherNode(except int) int {
 	for node := range r.feasibleNodes() {
-		if node != than && r.fits(node) {
+		if node != except && r.fits(node) {
 			return node
 		}
 	}
@@ -92,7 +93,7 @@ func Crowded(s Cluster, o Options) (found []Crowding) {
 			continue
 		}
 		for _, t := range job.Tasks {
-			node := onlyNode(s, job, t)
+			node := nodeOfAllInstances(s, job, t)
 			if node < 0 {
 				continue
 			}
@@ -134,9 +135,9 @@ func viewWithoutPreviews(s Cluster, o Options) *view {
 	return v
 }
 
-// onlyNode returns the node that runs all instances of a task. It returns -1 unless the task has several instances,
-// and all are placed and have the current version. It also returns -1 for a task with bound volumes.
-func onlyNode(s State, job *api.Job, t *api.Task) int {
+// nodeOfAllInstances returns the node that runs all instances of a task. It returns -1 unless the task has several
+// instances, and all are placed and have the current version. It also returns -1 for a task with bound volumes.
+func nodeOfAllInstances(s State, job *api.Job, t *api.Task) int {
 	if t.Count < 2 || len(job.BoundVolumes(t)) > 0 {
 		return -1
 	}
