@@ -54,8 +54,8 @@ func (a *allocation) live() bool { return !a.phase.Terminal() }
 // wanted reports whether the instance should be running (see model.AllocationRow.Wanted).
 func (a *allocation) wanted() bool { return a.live() && a.desired == api.DesiredRun }
 
-// keepsFailing reports whether restarting the instance has not helped. One that runs again after one restart doesn't
-// count, because a reboot has the same effect.
+// keepsFailing reports whether restarting the instance has not helped. An instance that runs again after one restart
+// doesn't count, because a reboot also causes one restart.
 func (a *allocation) keepsFailing() bool {
 	if a.failure == model.FailureEngine {
 		return false
@@ -221,8 +221,8 @@ func (s *state) change(j *job, old, a allocation) {
 	s.touchAllocation(a)
 }
 
-// reassign advances a.assigned if the node must hear of the change. It needn't hear of its own reports, unless the
-// state has dropped them.
+// reassign advances a.assigned if the node must be told about the change. A node knows its own reports. It is only told
+// about them if the state has dropped them.
 func (s *state) reassign(old, a *allocation) {
 	instructed := a.desiredState != old.desiredState || a.version != old.version || a.tokenIndex != old.tokenIndex
 	recovered := a.live() && !old.live()

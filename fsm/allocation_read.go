@@ -61,9 +61,10 @@ func (s *Snapshot) NodeAllRows(node string) iter.Seq[model.AllocationRow] {
 	}
 }
 
-// Assignments yields the non-terminal allocations that a node must hear of if it knows the state at an index. Each
-// comes with the index of the change, and they are ordered by that and their ID. If next is not 0, the node also lacks
-// those of the index itself from that ID on. A node's own reports don't count as changes.
+// Assignments yields the node's non-terminal allocations that have changed after index, each with the index of its
+// change. The order is by that index, then by ID. A node's own reports don't count as changes.
+//
+// If next is not 0, Assignments also yields the allocations that changed at index itself, starting at the ID next.
 func (s *Snapshot) Assignments(node string, index uint64, next api.ID) iter.Seq2[uint64, model.AllocationRow] {
 	return func(yield func(uint64, model.AllocationRow) bool) {
 		if n, ok := s.nodes.get(node); ok {
@@ -102,7 +103,8 @@ func (t *tables) eachByTask(name string, visit func(allocation) bool) {
 	}
 	// The index is sorted by task handle rather than by name, so collect the tasks first and then visit each one.
 	var tasks []uint32
-	for next := (slotKey{job: j.handle}); ; {
+	next := slotKey{job: j.handle}
+	for {
 		found := false
 		rowtree.Direct(t.allocations.bySlot).Ascend(next, func(k slotKey) bool {
 			found = k.job == j.handle

@@ -5,8 +5,9 @@ import (
 	"cube/fsm/rowtree"
 )
 
-// allocationTree holds the allocations by ID. The rows are stored outside the tree, and never modified. Inside, each
-// status would copy the thirty rows around it, because some reader always has a snapshot.
+// allocationTree holds the allocations by ID. The tree stores pointers to rows, which are never modified. If it stored
+// the rows themselves, each status update would copy about thirty neighboring rows, because some reader always has a
+// snapshot.
 type allocationTree struct {
 	rows rowtree.Map[api.ID, *allocation]
 }

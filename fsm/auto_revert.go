@@ -59,7 +59,8 @@ func (s *state) revertFailed(d *model.Deployment) {
 	}
 }
 
-// planAutoRevert returns what can go back without asking anybody. If that lacks the failed job, it also says why.
+// planAutoRevert returns the jobs that can be reverted without a user's consent. If the failed job is not among them,
+// it also returns why.
 func (s *state) planAutoRevert(row *job, d *model.Deployment) (*RevertPlan, api.Reason) {
 	pos := row.lastStable()
 	obstacles := map[string]api.Reason{}
@@ -68,7 +69,8 @@ func (s *state) planAutoRevert(row *job, d *model.Deployment) (*RevertPlan, api.
 		return &RevertPlan{}, reason.RevertedOnce.New()
 	case row.current().IsRestart():
 		return &RevertPlan{}, reason.SameAsBefore.New()
-	case pos < 0: // Only its latest run is undone.
+	case pos < 0:
+		// There is no stable version, so undo only the job's latest run.
 		pos = 1
 		obstacles[row.name] = reason.NoStableVersion.New()
 	}
@@ -78,7 +80,8 @@ func (s *state) planAutoRevert(row *job, d *model.Deployment) (*RevertPlan, api.
 			obstacles[name] = s.makeSafe(&plan.Jobs[i], plan)
 		}
 	}
-	for { // Each further round drops a job, which then keeps its routes.
+	// Drop jobs from the plan until the routes of the rest have no conflict. A dropped job keeps its current routes.
+	for {
 		plan.drop(obstacles, row.current())
 		refusal, refused := errors.AsType[*api.RouteError](s.CheckRoutes(plan.Targets()...))
 		if !refused || len(plan.Jobs) == 0 {
@@ -89,8 +92,8 @@ func (s *state) planAutoRevert(row *job, d *model.Deployment) (*RevertPlan, api.
 	}
 }
 
-// makeSafe gives the target what an automatic revert must keep: databases, their passwords, restrictions and backups.
-// It returns why the job can't go back, or "".
+// makeSafe changes the target so that an automatic revert keeps the current databases, passwords, restrictions and
+// backups. It returns why the job can't be reverted, or "".
 func (s *state) makeSafe(j *RevertedJob, plan *RevertPlan) api.Reason {
 	name := j.Current.Name
 	switch {
@@ -99,7 +102,8 @@ func (s *state) makeSafe(j *RevertedJob, plan *RevertPlan) api.Reason {
 	case s.LacksImage(j.Target):
 		return reason.RevertNoImage.New()
 	}
-	if !api.SameExceptSecrets(j.Current, j.Target) { // Otherwise, the new password is what has failed.
+	// If only secrets differ, the new password has caused the failure, so it must not be kept.
+	if !api.SameExceptSecrets(j.Current, j.Target) {
 		j.Target, j.KeptSecrets = s.WithDataPasswords(j.Target)
 	}
 	j.keepDatabases()
@@ -120,7 +124,8 @@ func (s *state) makeSafe(j *RevertedJob, plan *RevertPlan) api.Reason {
 	return ""
 }
 
-// takenPrivateRoute returns a route that target takes back from another job, which restricts it now.
+// takenPrivateRoute returns a route that target would take back from another job, where the route is now private. It
+// returns "" if there is none.
 func (p *RevertPlan) takenPrivateRoute(target *api.Job) string {
 	claims := target.RouteClaims()
 	for _, other := range p.Jobs {
@@ -137,7 +142,8 @@ func (p *RevertPlan) takenPrivateRoute(target *api.Job) string {
 	return ""
 }
 
-// drop lets the jobs stay that have an obstacle. If the failed job has to keep its new code, so do all others.
+// drop removes the jobs that have an obstacle from the plan. If the failed job has to keep its new code, drop removes
+// all other jobs too.
 func (p *RevertPlan) drop(obstacles map[string]api.Reason, failed *api.Job) {
 	own := obstacles[failed.Name]
 	othersGo := own == "" || failed.Replaces == 0 || reason.Has(own, reason.OnlyDatabase, reason.OnlyRestricted)
@@ -154,7 +160,8 @@ func (p *RevertPlan) drop(obstacles map[string]api.Reason, failed *api.Job) {
 	p.Jobs = going
 }
 
-// notes says what else goes back, and what stays. Its readers may only know the namespace of the failed job.
+// notes says which other jobs are reverted, and which are not. It doesn't name those that stay in other namespaces,
+// because the reader may only have access to the failed job's namespace.
 func (p *RevertPlan) notes(failed string) api.Reason {
 	const maxNames, maxExplained = 10, 3
 	var notes []api.Reason

@@ -62,7 +62,8 @@ func (b *RaiseEpoch) apply(s *state, _ string) Result {
 			continue
 		}
 		switch {
-		case current.IsRun() && s.finished(j.name): // A new evaluation would hide why it has failed.
+		case current.IsRun() && s.finished(j.name):
+			// Don't evaluate a finished run. A new evaluation would hide why the run failed.
 			s.advanceRun(j)
 		case !current.Stopped || s.counters(j.handle).live > 0:
 			s.evaluate(j, api.CauseRestore, "", nil)

@@ -19,7 +19,7 @@ type Command struct {
 	Verdict *Verdict // nil unless the command is Guarded
 }
 
-// Refused returns the entry that stands in the log for a command that the leader has refused.
+// Refused returns the entry that the leader logs in place of a command that it has refused.
 func (c *Command) Refused(why error) *Command {
 	record := &Command{At: c.At, Who: c.Who, Body: &RecordAccess{}}
 	if c.Audit != nil {

@@ -54,7 +54,7 @@ type formats struct {
 
 // frozenVersions returns the FSM versions that have been released. To freeze the latest one, run 'go test ./fsm
 // -freeze'. It records the tests' logs in a directory below testdata/frozen that is named after the state version. Then
-// add the parts of that name here. From then on, TestFrozenVersions holds every build to the version's rules.
+// add the parts of that name here. From then on, TestFrozenVersions checks that every build obeys its rules.
 func frozenVersions() map[uint16]formats { return map[uint16]formats{} }
 
 // formatsOf returns the formats for the given FSM version. Version 0, which a new state starts with, is treated as

@@ -45,8 +45,9 @@ func (s *state) markCompleted(j *job, task uint32, lineage uint64, slot uint32) 
 	s.jobs.completed.Set(key)
 }
 
-// completesSlot reports whether an allocation that has ended with the given message has done its slot's work. A node
-// also reports an instance as complete if it has stopped it on its own, and a service must come back from that.
+// completesSlot reports whether an allocation that has ended with the given message has done its slot's work. The phase
+// is not enough: a node also reports an instance as complete if the node itself stopped it. A service's instance must
+// then run again.
 func (t *tables) completesSlot(j *job, a *allocation, message api.Reason) bool {
 	if a.phase != api.PhaseComplete || a.desired != api.DesiredRun {
 		return false
@@ -59,8 +60,8 @@ func (t *tables) completesSlot(j *job, a *allocation, message api.Reason) bool {
 	return mayComplete && reason.Has(message, reason.Exit)
 }
 
-// reopenRestarted makes the completed slots that a service's new renewals select run again. They are in j's current
-// version, which must not have been stored yet.
+// reopenRestarted lets a service's completed slots run again if a new renewal selects them. The renewals are in j's
+// current version, which must not have been stored yet.
 func (s *state) reopenRestarted(j *job) {
 	v := &j.versions[0]
 	for i, t := range v.job.Tasks {
@@ -70,6 +71,7 @@ func (s *state) reopenRestarted(j *job) {
 		if v.lineages[i] == v.job.Version {
 			continue // The task has a new lineage, so all of its slots run again anyway.
 		}
+		// Start a new lineage. Copy the completions of the slots that the renewal doesn't select.
 		before := j.versions[1].job.Version
 		v.lineages[i] = v.job.Version
 		for slot := range uint32(t.Count) {
@@ -80,8 +82,9 @@ func (s *state) reopenRestarted(j *job) {
 	}
 }
 
-// keepCompletionsOf keeps a revert to the given version from repeating a one-shot task that has since been taken out,
-// such as one that resets a database. The revert is j's current version, which must not have been stored yet.
+// keepCompletionsOf prevents a revert from running a one-shot task again, such as one that resets a database. It
+// applies to the tasks that were taken out after the version target. The revert is j's current version, which must not
+// have been stored yet.
 func (j *job) keepCompletionsOf(target uint64) {
 	v, from := &j.versions[0], j.version(target)
 	for i, t := range v.job.Tasks {

@@ -25,7 +25,8 @@ func (s *state) noteDataImage(row *job, a *allocation) {
 	next.DataImages = map[string]api.DataImage{}
 	maps.Copy(next.DataImages, row.current().DataImages)
 	maps.DeleteFunc(next.DataImages, func(task string, _ api.DataImage) bool {
-		return !slices.ContainsFunc(row.versions, func(v version) bool { return v.job.Task(task) != nil })
+		hasTask := func(v version) bool { return v.job.Task(task) != nil }
+		return !slices.ContainsFunc(row.versions, hasTask)
 	})
 	next.DataImages[t.Name] = api.DataImage{Image: t.Image, Version: v.job.Version}
 	s.replaceVersion(row, 0, &next)

@@ -23,8 +23,8 @@ func (s *state) beginDeployment(j, before *api.Job, r registration) {
 		d.CreateIndex, d.Automatic = s.index, r.automatic
 		d.Repair = before != nil && s.siteIsDown(before)
 		for i := range d.Tasks {
-			// An automatic revert restores a stable version, so it doesn't need canaries. Nor does a return to what is
-			// still running because a release step has held the update back.
+			// An automatic revert needs no canaries, because it restores a stable version. A task also needs none if
+			// its instances already match j, because a release step held the previous update back.
 			heldBack := before != nil && before.Held()
 			if r.automatic || (heldBack && s.alreadyRuns(j, d.Tasks[i].Task)) {
 				d.Tasks[i].Canaries = 0
@@ -210,8 +210,8 @@ func (s *state) restoreDeployment(r *reader) {
 	if r.Err != nil {
 		return
 	}
-	if s.jobs.get(d.Job).current() == nil || s.deployments.Get(d.ID) != nil ||
-		!slices.Contains(deployment.Statuses(), d.Status) {
+	knownStatus := slices.Contains(deployment.Statuses(), d.Status)
+	if s.jobs.get(d.Job).current() == nil || s.deployments.Get(d.ID) != nil || !knownStatus {
 		r.Fail("deployment %d for job %q is a duplicate or has an invalid job or status", d.ID, d.Job)
 		return
 	}

@@ -24,7 +24,8 @@ func (b *SetEdgeRecords) apply(s *state, _ string) Result {
 		wasPublished := slices.ContainsFunc(n.EdgeRecords, func(old api.EdgeRecord) bool {
 			return old.Name == r.Name && old.Address == r.Address && old.State == api.EdgeRecordPublished
 		})
-		if wasPublished == (r.State == api.EdgeRecordPublished) {
+		isPublished := r.State == api.EdgeRecordPublished
+		if isPublished == wasPublished {
 			continue
 		}
 		e := model.Event{Type: model.EventDNSAdded, Node: n.ID, Detail: reason.InDNS.New(r.Name, r.Address.String())}
@@ -40,7 +41,12 @@ func (b *SetEdgeRecords) apply(s *state, _ string) Result {
 	return s.done()
 }
 
-// recordEdgeAddresses accepts the addresses that an edge claims, once for each time that it gets the permission.
+// maxPreviousAddresses limits the old addresses that are remembered for an edge, so that their DNS records can be
+// deleted. It is enough for two complete changes of address.
+const maxPreviousAddresses = 2 * api.MaxPublicAddresses
+
+// recordEdgeAddresses saves the public addresses that an edge reports. It does so only once after each
+// SetEdgePermission, so that a compromised node can't change its addresses later.
 func (s *state) recordEdgeAddresses(n *api.Node) {
 	old := s.trust.member(n.ID)
 	if old == nil || !old.Edge {
@@ -51,7 +57,7 @@ func (s *state) recordEdgeAddresses(n *api.Node) {
 	}
 	next := api.EdgeAddresses{Recorded: true, Current: n.PublicAddresses()}
 	for _, a := range slices.Concat(old.EdgeAddresses.Current, old.EdgeAddresses.Former) {
-		if !slices.Contains(next.Current, a) && len(next.Former) < 2*api.MaxPublicAddresses {
+		if !slices.Contains(next.Current, a) && len(next.Former) < maxPreviousAddresses {
 			next.Former = append(next.Former, a)
 		}
 	}

@@ -50,7 +50,8 @@ func (b *SetEligibility) apply(s *state, _ string) Result {
 // records when, by whom and why.
 func (s *state) withEligibility(n *api.Node, eligible bool, reason string) *api.Node {
 	changed := *n
-	if n.Ineligible == eligible {
+	wasEligible := !n.Ineligible
+	if wasEligible != eligible {
 		changed.Ineligible, changed.EligibilityAt = !eligible, s.time()
 		changed.EligibilityBy, changed.EligibilityReason = s.by, reason
 	}

@@ -48,8 +48,9 @@ func (a *allocation) silent() bool {
 	return a.phase != api.PhaseRunning || a.health == api.HealthUnhealthy
 }
 
-// stranded reports whether the allocation is silent, and its node's grace period is over. One that has run with a
-// local volume waits for the engine until it is told to stop, because nothing could replace it.
+// stranded reports whether the allocation is silent, and its node's grace period is over. The exception is an
+// allocation that has run with a local volume. Nothing could replace it, so it waits for the engine until it is told to
+// stop.
 func (t *tables) stranded(a *allocation) bool {
 	if !a.silent() {
 		return false

@@ -183,7 +183,8 @@ func runnableKey(e *api.Evaluation) queued {
 // each priority, it seeks past the remaining evaluations instead of scanning them.
 func (s *Snapshot) takeFreed(limit int, out *[]*api.Evaluation) {
 	n := 0
-	for next := (queued{}); n < limit; {
+	var next queued
+	for n < limit {
 		skip := false
 		s.evaluations.blocked.Ascend(next, func(l queued) bool {
 			if l.seen >= s.freed {

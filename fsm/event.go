@@ -79,11 +79,14 @@ func (s *state) causeOf(e *api.Evaluation, p *model.Placement) (cause string, de
 func (s *state) causeDetail(e *api.Evaluation) api.Reason {
 	switch e.Cause {
 	case api.CauseNodeDown:
-		if n, ok := s.nodes.get(e.Node); ok && n.node.EngineLost() {
-			return whyLost(n.node)
-		} else if ok {
-			return reason.NodeDown.New(n.node.Name, "")
+		n, ok := s.nodes.get(e.Node)
+		if !ok {
+			return ""
 		}
+		if n.node.EngineLost() {
+			return whyLost(n.node)
+		}
+		return reason.NodeDown.New(n.node.Name, "")
 	case api.CauseDeployment:
 		return s.deployments.Newest(e.Job).Change()
 	case api.CauseDrain:
@@ -175,7 +178,8 @@ func endReason(a *allocation, message api.Reason) api.Reason {
 	}
 	exited := a.exit != 0 || a.signal != 0 || a.failure == model.FailureExit
 	if a.live() && !exited {
-		return reason.CauseUnseen.New() // A later report has overtaken that of a failed start.
+		// A start failed, but a later report has replaced the one that said why.
+		return reason.CauseUnseen.New()
 	}
 	return reason.Exit.New(int(a.exit), int(a.signal))
 }

@@ -78,7 +78,8 @@ func (s *state) putGrant(g api.Grant) {
 	s.touch(WatchKey{Table: TableGrants})
 }
 
-// deleteGrant is the only way for a grant to go. Afterward, nobody could tell which tokens its holders have seen.
+// deleteGrant deletes a grant, and replaces the task tokens that its holders could have seen. Always delete grants with
+// it: once a grant is gone, nobody can tell which tokens it exposed.
 func (s *state) deleteGrant(g api.Grant) {
 	s.grants.Delete(g)
 	s.replaceTaskTokens(g)
@@ -127,7 +128,8 @@ func (s *state) restoreGrant(r *reader) {
 // Users who are left without a role are removed; see api.RevokeRequest.
 type RevokeRoles struct {
 	Subjects []string
-	// Held lists further subjects whose grants the person may have had, through single sign-on. Those grants stay.
+	// Held lists other subjects whose grants the person may have used through single sign-on. Their grants are not
+	// deleted.
 	Held []string `json:",omitempty"`
 	api.RevokeRequest
 }
@@ -193,6 +195,7 @@ func (s *state) credentialsOf(subject string, keepTokens bool) (tokens []StoredT
 			viaServiceToken := sponsored && t.Parent != "" // signed in with one of the person's service tokens
 			own = own || viaServiceToken
 		}
+		// A single sign-on token can match several subjects. It is included once none of them has a role.
 		if own || (slices.Contains(t.Matched, subject) && !slices.ContainsFunc(t.Matched, s.hasRole)) {
 			tokens = append(tokens, t)
 		}

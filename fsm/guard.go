@@ -8,15 +8,16 @@ import (
 	"cube/api/reason"
 )
 
-// The guard keeps Cube's promise about data. It tries a command on a copy of the state, compares the two states, and
-// refuses the command if it would lose data without consent. It judges effects, so a new command is guarded without
-// knowing. Only the leader runs it, before the command enters the log. Apply must not use anything in the files
+// The guard prevents data loss. It tries a command on a copy of the state and compares the two states. It refuses the
+// command if data would be lost without the user's consent. The guard looks at effects, so it also covers new commands.
+//
+// Only the leader runs the guard, before the command enters the log. Apply must not use anything in the files
 // guard*.go, so that their rules are free to change.
 
 // Clearance is what lets a command pass the guard.
 type Clearance struct {
 	api.Consent
-	Disproved []api.Loss // those of an earlier attempt that turned out to be none
+	Disproved []api.Loss // losses that an earlier attempt suspected, but that are not real
 }
 
 // Uncovered returns the losses that the clearance doesn't cover.
@@ -29,7 +30,7 @@ func (c Clearance) Uncovered(losses []api.Loss) []api.Loss {
 	})
 }
 
-// Guarded reports whether a command needs a Verdict. Only those that decide nothing about data don't.
+// Guarded reports whether a command needs a Verdict. All commands do, except those that decide nothing about data.
 func Guarded(b Body) bool {
 	switch b.(type) {
 	case *RegisterNode, *NodeReady, *NodesDown, *EnginesLost, *UpdateStatuses, *RecordVolumeSizes, *RecordAccess,
@@ -50,19 +51,23 @@ func Guarded(b Body) bool {
 // Judge tries a command as if it were the next entry, and returns the Verdict to propose it with. That is nil if the
 // command is not Guarded. Judge changes neither the state nor the command, and Apply waits for it.
 //
-// The error is the one that Apply would return, or has the code api.CodeDataLoss. Its losses then have no messages yet,
-// and are only suspected: the state doesn't know whether a machine is on, or which files a volume has.
+// The error is the one that Apply would return, or has the code api.CodeDataLoss. The losses in such an error have no
+// messages yet. They are only suspected, because the state doesn't know whether a machine is on, or which files a
+// volume has.
 func (m *Machine) Judge(c *Command, clearance Clearance) (*Verdict, error) {
 	if !Guarded(c.Body) {
 		return nil, nil
 	}
-	raw, err := c.EncodeFor(m.FSMVersion()) // See Apply for why.
+	// Judge a decoded copy of the command, because encoding can alter values. See Apply.
+	raw, err := c.EncodeFor(m.FSMVersion())
 	if err != nil {
 		return nil, err
 	}
 	v := &Verdict{}
 	losses, err := m.try(raw, v)
-	for judged := 0; judged < len(v.NoRevert); { // Without those reverts, there is another outcome to judge.
+	// A try can add automatic reverts to v.NoRevert. Skipping them changes the outcome, so try again until the list
+	// stops growing.
+	for judged := 0; judged < len(v.NoRevert); {
 		judged = len(v.NoRevert)
 		losses, err = m.try(raw, v)
 	}
@@ -77,7 +82,7 @@ func (m *Machine) Judge(c *Command, clearance Clearance) (*Verdict, error) {
 	return v, nil
 }
 
-// try runs an encoded command on a copy of the state, returns what it loses, and completes the verdict.
+// try runs an encoded command on a copy of the state. It returns the losses, and fills in v.
 func (m *Machine) try(raw []byte, v *Verdict) ([]api.Loss, error) {
 	c, err := Decode(raw)
 	if err != nil {
@@ -136,7 +141,7 @@ func (s *Snapshot) RemovalLosses(n *api.Node) []api.Loss {
 type comparison struct {
 	Losses        []api.Loss
 	before, after *tables
-	// automatic is set for the leader's own decisions. Nobody could consent, so only data that is known counts.
+	// automatic is set for the leader's own decisions. No user can consent to those, so only known data counts.
 	automatic bool
 	deleted   bool // see ReleaseVolume
 	// concernsData is set if there could be a loss in a slightly different state. See Verdict.Data.
@@ -196,7 +201,8 @@ func (c *comparison) row(k WatchKey) {
 		c.releases()
 		c.hostReleases()
 		c.restores()
-	case k.Table == TableGrants && c.firstVisit(k): // The callers of the commands behind this one may be locked out.
+	case k.Table == TableGrants && c.firstVisit(k):
+		// A change of host access may take rights from the callers of the commands that follow this one.
 		c.concernsData = c.concernsData || !slices.Equal(c.before.HostNamespaces(), c.after.HostNamespaces())
 	case k.Table == TableSecrets && c.firstVisit(k):
 		c.concernsData = true
@@ -204,7 +210,7 @@ func (c *comparison) row(k WatchKey) {
 	}
 }
 
-// hasData reports whether a job has data, or could get some through a placement. Runs use that of their parent.
+// hasData reports whether a job has data, or could get some through a placement. A run uses its parent's data.
 func (c *comparison) hasData(name string) bool {
 	for _, row := range []*job{c.before.jobs.get(name), c.after.jobs.get(name)} {
 		if row.current() == nil || row.current().Parent != "" {
@@ -225,7 +231,8 @@ func mountsData(t *api.Task) bool { return len(t.Mounts()) > 0 || t.KeepsData() 
 func (c *comparison) job(name string, next *api.Job) {
 	old := c.before.currentJob(name)
 	if changesTasks(old, next) {
-		c.imageVolumes(old, next) // It has better advice than mounts.
+		// imageVolumes comes first, because its losses have better advice than those of mounts.
+		c.imageVolumes(old, next)
 		c.mounts(old, next)
 		c.owners(next)
 		c.hostPaths(old, next)

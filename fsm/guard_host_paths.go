@@ -7,7 +7,7 @@ import (
 	"cube/api"
 )
 
-// This part of the guard keeps a program with the files that it has written to a host path.
+// This part of the guard protects the files that a program has written to a host path.
 
 // loseHostPath completes and adds a loss.
 func (c *comparison) loseHostPath(b api.VolumeBinding, l api.Loss) {
@@ -64,11 +64,19 @@ func (c *comparison) hostSplits(next *api.Job) {
 	}
 }
 
-// keepsFiles reports false if a path binds no slot of a job, and a node knows it as a socket, a device or shared.
+// keepsFiles reports whether a host path may hold the job's files. It may if a slot of the job is bound to it.
+// Otherwise, it may unless some node knows the path as a socket, a device or a shared directory.
 func (t *tables) keepsFiles(job string, p api.HostPath) bool {
 	bound := func(b api.HostBinding) bool { return b.Source == p.Source }
-	return slices.ContainsFunc(t.hostBindingsOfJob(job), bound) ||
-		!slices.ContainsFunc(t.nodes.rows.Items(), func(n nodeRow) bool { return !n.node.KeepsFilesAt(p.Source) })
+	if slices.ContainsFunc(t.hostBindingsOfJob(job), bound) {
+		return true
+	}
+	for _, n := range t.nodes.rows.Items() {
+		if !n.node.KeepsFilesAt(p.Source) {
+			return false
+		}
+	}
+	return true
 }
 
 // renamedHostPaths finds the paths that a new job has written to under its former name.
@@ -95,7 +103,8 @@ func runsSeveral(t *api.Task) bool {
 // hasSeveralWriters reports whether several instances of a task were already allowed to write to a host path. The task
 // may have had another name then.
 func (t *tables) hasSeveralWriters(job string, task *api.Task, source string) bool {
-	was := writerOf(cmp.Or(t.currentJob(job), &api.Job{}), api.VolumeBinding{Task: task.Name, Volume: source})
+	current := cmp.Or(t.currentJob(job), &api.Job{})
+	was := writerOf(current, api.VolumeBinding{Task: task.Name, Volume: source})
 	if was != nil && runsSeveral(was) && len(was.UseOf(source).Mounts) > 0 {
 		return true
 	}
@@ -107,7 +116,7 @@ func (t *tables) hasSeveralWriters(job string, task *api.Task, source string) bo
 	})
 }
 
-// hostReleases finds the bindings that have ended, with their node or without it.
+// hostReleases finds the host bindings that have ended, whether or not their node was removed too.
 func (c *comparison) hostReleases() {
 	asked := map[string]bool{}
 	for _, b := range c.before.AllHostBindings() {
@@ -115,7 +124,7 @@ func (c *comparison) hostReleases() {
 			continue
 		}
 		c.loseHostPath(b.AsVolume(), api.Loss{Kind: api.LossReleased})
-		// A removal must be able to revoke a machine that is still on.
+		// Don't report a second writer for a removed node. A user must be able to remove a machine that is still on.
 		_, remains := c.after.nodes.get(b.NodeID)
 		outOfReach := remains && !c.before.controls(b.NodeID)
 		if outOfReach && !asked[b.NodeID] {

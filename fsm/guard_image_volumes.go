@@ -7,8 +7,8 @@ import (
 	"cube/api"
 )
 
-// imageVolumes finds the data above or inside which an image has a new VOLUME. The program has probably moved its data
-// directory, as PostgreSQL did between versions 17 and 18, and would start empty.
+// imageVolumes finds the mounts that have a new VOLUME of the image above or inside them. The program has probably
+// moved its data directory, as PostgreSQL did between versions 17 and 18, and would start empty.
 func (c *comparison) imageVolumes(old, next *api.Job) {
 	for _, bound := range c.before.guardedCopies(next.Name) {
 		c.imageVolume(bound[0], old, writerOf(next, bound[0]))
@@ -39,7 +39,7 @@ func (c *comparison) imageVolume(b api.VolumeBinding, old *api.Job, is *api.Task
 	}
 }
 
-// purgedWriter returns as much of a task as its binding remembers.
+// purgedWriter rebuilds the task of a purged job from the mounts that its binding has recorded.
 func purgedWriter(u api.VolumeUse) *api.Task {
 	t := &api.Task{}
 	for _, m := range u.Mounts {
@@ -81,7 +81,8 @@ func writerOf(j *api.Job, b api.VolumeBinding) *api.Task {
 func newVolumeNear(was, is *api.Task, source string) string {
 	gained := is.ImageVolumes
 	if _, digest := api.SplitPin(is.Image); digest != "" && was.Image == is.Image {
-		gained = was.Undeclared(gained) // The servers may only now have been able to read the image.
+		// The image is the same, but the servers may not have been able to read its volumes before.
+		gained = was.Undeclared(gained)
 	}
 	for _, path := range gained {
 		kept := slices.ContainsFunc(was.LastingMounts(),

@@ -34,8 +34,8 @@ func (c *comparison) mounts(old, next *api.Job) {
 	}
 }
 
-// isHelper reports whether a binding's task only reads the volume, or is removed, while another goes on writing to it.
-// The binding of that one then guards the data. old may be nil.
+// isHelper reports whether the guard can skip a binding, because another task keeps writing to the volume. That task's
+// binding then guards the data. The task of b must only read the volume, or be removed. old may be nil.
 func (t *tables) isHelper(b api.VolumeBinding, old *api.Job, m mount) bool {
 	keepsWriting := func(o api.VolumeBinding) bool {
 		task := m.job.Task(o.Task)
@@ -121,7 +121,9 @@ func (c *comparison) hide(b api.VolumeBinding, l api.Loss) {
 		return
 	}
 	if b.Label.Kind == api.VolumeHostPath {
-		if !l.Given { // Nobody looks into a host path, so the job's own content counts as configuration.
+		// Cube can't see what is in a host path. If the job's own file covers a path there, assume that it only covers
+		// configuration.
+		if !l.Given {
 			c.loseHostPath(b, l)
 		}
 		return
@@ -133,7 +135,8 @@ func (c *comparison) hide(b api.VolumeBinding, l api.Loss) {
 	l.Name = b.Volume
 	l.Data = c.before.VolumeData(b.NodeID, b.Volume)
 	l.Data.Source = b.Label.Source
-	if l.Kind == api.LossRenamed { // A handover must also tell it from the volumes of other jobs.
+	// A handover must tell this volume from those of other jobs that have the same name.
+	if l.Kind == api.LossRenamed {
 		l.Data.Several = len(c.before.volumes.named(b.Volume, api.VolumeOffered)) > 1
 	}
 	l.Data.Job, l.Data.Instance = b.Job, b.Instance()
@@ -150,7 +153,7 @@ func (t *tables) hadFiles(b api.VolumeBinding) bool {
 	return v != nil && v.Filled
 }
 
-// gives reports whether the job itself has the content that is mounted at a path.
+// gives reports whether one of the job's own artifacts or templates is mounted at a path.
 func (m mount) gives(path string) bool {
 	return slices.ContainsFunc(m.tasks, func(t *api.Task) bool {
 		return slices.ContainsFunc(t.Artifacts, func(a api.Artifact) bool { return a.Path() == path }) ||

@@ -25,13 +25,15 @@ func (c *comparison) passwords() {
 	})
 }
 
-// password includes stopped jobs, which get the new value when they run again, even if the old one was deleted.
+// password adds a loss if a job's data may depend on the secret's old value. It also checks stopped jobs, because they
+// get the new value when they run again, even if the old one was deleted.
 func (c *comparison) password(j *api.Job, old, next *Secret) {
 	t := lockedBy(j, next.Name)
 	if t == nil || !c.before.hasStored(j, t) {
 		return
 	}
-	// A job that was rolled back already has the value that a revert of the secret brings back.
+	// There is no loss if the job already uses the new value. That happens if the job was rolled back, and the secret
+	// is now reverted too.
 	has, err := old.Version(j.SecretVersions()[next.Name])
 	if err != nil || !slices.Equal(has.Sealed, next.Versions[0].Sealed) {
 		c.Losses = append(c.Losses, api.Loss{Kind: api.LossPassword, Name: api.PasswordConsent(j.Name),
@@ -39,7 +41,8 @@ func (c *comparison) password(j *api.Job, old, next *Secret) {
 	}
 }
 
-// passwordWithoutJob finds the data of a purged job, and that which waits for its new owner after a handover.
+// passwordWithoutJob finds the data that depends on a secret but has no job. Either the job was purged, or the data was
+// handed over to a job that doesn't exist yet.
 func (c *comparison) passwordWithoutJob(secret string) {
 	for _, b := range c.before.AllVolumeBindings() {
 		usesPassword := !b.Use.Unused && slices.Contains(b.Use.Passwords, secret)
@@ -50,8 +53,8 @@ func (c *comparison) passwordWithoutJob(secret string) {
 	}
 }
 
-// passwordVariables finds the passwords that change in the task file or in its .env file. An automatic revert may
-// take back one that has just failed.
+// passwordVariables finds the passwords that change in the task file or in its .env file. It skips automatic reverts,
+// because they may undo a password that has just failed.
 func (c *comparison) passwordVariables(old, next *api.Job) {
 	if old == nil || old.Type.Completes() || c.automatic {
 		return
@@ -70,7 +73,8 @@ func (c *comparison) passwordVariables(old, next *api.Job) {
 	}
 }
 
-// hasStored reports false if a task only keeps data in volumes that it has yet to get, as after they were deleted.
+// hasStored reports whether a task may have stored data. It is false if the task only writes to volumes that it doesn't
+// have yet, for example because they were deleted.
 func (t *tables) hasStored(j *api.Job, task *api.Task) bool {
 	mounted := func(bound []api.VolumeBinding) bool { return task.ForSlot(bound[0].Label.Slot).Writes(bound[0].Volume) }
 	outsideVolumes := len(task.SharedMounts)+len(task.WrittenHostPaths()) > 0

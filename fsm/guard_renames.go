@@ -41,7 +41,8 @@ func (t *tables) takesPlaceOf(j *api.Job, r *api.VolumeRequest, b api.VolumeBind
 	if b.Label.Source == r.AsDeclared() {
 		return true
 	}
-	// The source may have changed along with the name. But many jobs have a /data, so this must be the very change.
+	// The source may have been renamed together with the job, so compare the mount paths. But many jobs mount /data.
+	// The path therefore only counts if j is new, and the owner is still running or came from the same file.
 	samePath := func(m api.VolumeMount) bool { return m.Path != "" && m.Path == r.Destination }
 	isNew := t.currentJob(j.Name) == nil && len(t.volumes.bindingsOfJob(j.Name, r.Source)) == 0
 	owner := t.currentJob(b.Job)
@@ -51,7 +52,8 @@ func (t *tables) takesPlaceOf(j *api.Job, r *api.VolumeRequest, b api.VolumeBind
 	return isNew && leavesNow && slices.ContainsFunc(b.Use.Mounts, samePath)
 }
 
-// handover compares a job that is waiting for a volume with the former owner. Any other is compared when it is run.
+// handover checks that the new owner uses a volume as the previous owner did. If the new owner is stopped or doesn't
+// exist, it is checked when it is submitted.
 func (c *comparison) handover(h *HandOverVolume) {
 	j := c.after.currentJob(h.To)
 	if j == nil || j.Stopped {

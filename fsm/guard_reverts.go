@@ -7,8 +7,8 @@ import (
 	"cube/api/reason"
 )
 
-// This part of the guard keeps a revert from harming data. A file that names an older image is the user's own word, but
-// a revert brings one back without anybody naming it.
+// This part of the guard keeps a revert from harming data. If a task file names an older image, the user has asked for
+// it. A revert can bring an older image back without the user noticing.
 
 // RevertLosses returns what the guard would suspect about one job of a revert.
 func (t *tables) RevertLosses(j RevertedJob) []api.Loss {
@@ -43,13 +43,14 @@ func (c *comparison) revertedJob(name string, kind reason.Kind) *api.Job {
 	return j
 }
 
-// reverts adds the automatic reverts that would lose data to the verdict. Nobody is there to consent, and if the whole
-// command were refused, the deployment would never end.
+// reverts lists in the verdict the automatic reverts that would lose data, so that Apply skips them. No user is there
+// to consent. If the whole command were refused, the deployment would never end.
 func (c *comparison) reverts(changes []WatchKey, v *Verdict) {
 	for _, k := range changes {
 		switch k.Table {
 		case TableDeployments:
-			// What stands in the way of a revert may be gone in a moment, and any job of the run may have data.
+			// A failed or reverted deployment always concerns data. An obstacle to the revert may be gone in a moment,
+			// and any job of the run may have data.
 			d := c.after.deployments.Newest(k.Key)
 			if d == nil {
 				continue

@@ -11,7 +11,8 @@ import (
 func (c *comparison) stores() {
 	next := c.after.Settings().Backups
 	for _, old := range c.before.Settings().Backups {
-		name := strings.NewReplacer(",", "%2C", " ", "%20").Replace(old.To) // Those separate the names in a consent.
+		// Escape commas and spaces, because they separate the names in a consent.
+		name := strings.NewReplacer(",", "%2C", " ", "%20").Replace(old.To)
 		loss := api.Loss{Kind: api.LossStore, Name: name, Store: old.To}
 		if i := slices.IndexFunc(next, func(b api.BackupStore) bool { return b.To == old.To }); i >= 0 {
 			loss.Keep = next[i].Kept()
@@ -22,7 +23,8 @@ func (c *comparison) stores() {
 	}
 }
 
-// droppedSettings finds what a partial file would remove for good, because nobody can read a credential back.
+// droppedSettings finds the settings that an incomplete file would remove. They would be lost, because nobody can read
+// their credentials back.
 func (c *comparison) droppedSettings() {
 	kept := guardedSettings(c.after.Settings())
 	for _, name := range guardedSettings(c.before.Settings()) {

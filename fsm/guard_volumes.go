@@ -48,8 +48,8 @@ func (t *tables) guardedCopies(job string) [][]api.VolumeBinding {
 	return copies
 }
 
-// unboundCopies is like copiesOf for a job that runs on every node. A directory of the host only counts for a node's
-// single writer. The job may be nil.
+// unboundCopies is like copiesOf for a job that runs on every node. A directory of the host only counts if the job is
+// its single writer. The job may be nil.
 func (t *tables) unboundCopies(j *api.Job) (copies [][]api.VolumeBinding) {
 	for task, r := range j.WrittenVolumes() {
 		guarded := r.Own() || r.Access == api.AccessSingleWriter
@@ -94,7 +94,7 @@ func (t *tables) mayHoldData(b api.VolumeBinding) bool {
 	})
 }
 
-// splits finds the sources under which the next version of a job would write to more volumes than before.
+// splits finds the sources for which the next version of a job would write to more separate volumes than before.
 func (c *comparison) splits(old, next *api.Job) {
 	for task, r := range next.WrittenVolumes() {
 		if highestCount(task) < 2 || next.Type.EveryNode() {
@@ -122,7 +122,8 @@ func (c *comparison) splits(old, next *api.Job) {
 	}
 }
 
-// volumesInUse returns how many volumes a request may have without consent. It may be returning from a count of 0.
+// volumesInUse returns how many volumes a request may have without consent. It counts the bindings as well as the old
+// version's instances, because the task may have been scaled to 0.
 func (t *tables) volumesInUse(old *api.Job, job string, r *api.VolumeRequest) int {
 	used := map[string]bool{}
 	for _, b := range t.volumes.bindingsOfJob(job, "") {
@@ -142,7 +143,7 @@ func (t *tables) volumesInUse(old *api.Job, job string, r *api.VolumeRequest) in
 	return n
 }
 
-// owners finds the volumes that a job takes for its own although they are another's.
+// owners finds the volumes that a job declares as its own, but that belong to another job.
 func (c *comparison) owners(next *api.Job) {
 	for _, r := range next.WrittenVolumes() {
 		if r.Kind != api.VolumeOwn {
@@ -166,7 +167,8 @@ func (c *comparison) endedLogs(b api.VolumeBinding, m mount) {
 	}
 }
 
-// highestCount includes what the autoscaler may choose, because nobody could consent then.
+// highestCount returns the task's count, or the autoscaler's maximum if that is higher. No user can consent when the
+// autoscaler acts, so the guard checks the maximum in advance.
 func highestCount(t *api.Task) int {
 	if t.Scale == nil {
 		return t.Count
@@ -182,7 +184,8 @@ func (c *comparison) releases() {
 		if !had || v.Kind == api.VolumePerNode {
 			continue
 		}
-		home := new(c.after.volumes.get(refOf(&v))).Home()
+		next := c.after.volumes.get(refOf(&v))
+		home := next.Home()
 		if home != nil && (home.ID != "" || b.Copy == "") {
 			continue
 		}
@@ -200,7 +203,7 @@ func (c *comparison) releases() {
 	}
 }
 
-// restores finds the data whose place a new restore would take.
+// restores finds the data that a new restore would replace.
 func (c *comparison) restores() {
 	for _, m := range c.after.volumes.moves {
 		if m.Backup == nil || c.before.volumes.move(m.ID) != nil {
@@ -226,8 +229,8 @@ func (c *comparison) restores() {
 	}
 }
 
-// absentWriters suspects the nodes that have not reported since the cluster was restored, if a working node no longer
-// has a volume. It may have moved to one of them.
+// absentWriters handles a volume that is missing from a working node. The volume may have moved to a node that has not
+// reported since the cluster was restored. Each such node counts as a possible second writer.
 func (c *comparison) absentWriters(node, name string) {
 	v := c.before.VolumeAt(node, name)
 	vanished := v.CopyOnNode(node, api.CopyMissing) != nil && c.before.controls(node)
@@ -256,7 +259,8 @@ func (c *comparison) conflictingCopies(m *api.VolumeMove) {
 	}
 }
 
-// removal finds the data that leaves with a node. A replaced copy on a lost node was given up when it was replaced.
+// removal finds the data that is lost if a node is removed. It skips the replaced copies of a node that is not ready,
+// because they were given up when they were replaced.
 func (c *comparison) removal(n *api.Node) {
 	for _, v := range n.Volumes {
 		bound := c.before.volumes.bindingsOnNode(n.ID, v.Name)
@@ -301,15 +305,18 @@ func (t *tables) writtenBySystemJob(n *api.Node, v api.NodeVolume) bool {
 	return false
 }
 
-// deletion judges the one change that happens on a node before the state shows it.
+// deletion checks a DeleteVolume. Comparing the states would find nothing, because the state only changes after the
+// node has deleted the volume.
 func (c *comparison) deletion(d *DeleteVolume) {
 	n, _ := c.before.nodes.get(d.Node)
 	v := n.node.Volume(d.Volume)
 	permanent := d.NoUndo || d.Trashed != ""
 	empty := v != nil && v.Empty
-	if !permanent && empty &&
-		!slices.ContainsFunc(c.before.volumes.bindingsOnNode(d.Node, d.Volume), c.before.mayHoldData) {
-		return
+	if !permanent && empty {
+		bound := c.before.volumes.bindingsOnNode(d.Node, d.Volume)
+		if !slices.ContainsFunc(bound, c.before.mayHoldData) {
+			return
+		}
 	}
 	l := c.lose(api.LossDeleted, d.Node, d.Volume)
 	l.Permanent, l.Data.Lost = permanent, false
@@ -318,7 +325,7 @@ func (c *comparison) deletion(d *DeleteVolume) {
 	}
 }
 
-// unlocked finds the writers that ReleaseWriteLocks takes for stopped.
+// unlocked finds the writers whose locks ReleaseWriteLocks ends. They may still be running.
 func (c *comparison) unlocked(node string) {
 	for _, l := range c.before.writeLocks {
 		if l.NodeID == node {

@@ -22,7 +22,8 @@ type Orphan struct {
 	api.Orphan
 	ID       api.ID
 	Stopping bool `json:",omitempty"` // its node has registered since the hold, and was told to stop it
-	// HostPaths has the bindings that its placement has made. Unlike a volume, a host path has no record on its node.
+	// HostPaths has the bindings that the instance's placement made. The orphan must carry them, because a node keeps
+	// no record of a host path, as it does of a volume.
 	HostPaths []api.HostBinding `json:",omitempty"`
 }
 
@@ -66,7 +67,8 @@ func (t *tables) waitFor(o Orphan) api.Reason {
 	return reason.AwaitOrphan.New(o.NodeName)
 }
 
-// writtenByJob includes the earlier versions, whose instances may still run.
+// writtenByJob returns the sources that a job writes to. It includes earlier versions, because their instances may
+// still run.
 func (t *tables) writtenByJob(name string) (sources []string) {
 	j := t.jobs.get(name)
 	if j == nil {
@@ -97,8 +99,9 @@ func (s *state) beginHold() {
 	}
 }
 
-// stopVanishedWriters keeps a node from starting an instance with data that has ended since the snapshot. Its successor
-// may run on another node, and only a new placement waits for that.
+// stopVanishedWriters runs when a node first registers after a restore. It stops the allocations that keep data, but
+// that the node no longer has. Otherwise, the node would start them again while a successor may run on another node.
+// Only a new placement waits for such a successor.
 func (s *state) stopVanishedWriters(old *api.Node, present []api.ID) {
 	if old == nil || !old.Restored {
 		return
@@ -116,7 +119,8 @@ func (s *state) stopVanishedWriters(old *api.Node, present []api.ID) {
 	}
 }
 
-// noteOrphans records what a node reports. After the hold, it can't add any, or any node could block any job.
+// noteOrphans records the orphans that a node reports. After the hold, a node can't add orphans. Otherwise, any node
+// could block any job.
 func (s *state) noteOrphans(n *api.Node, reported []Orphan) {
 	before := s.OrphansOn(n.ID)
 	s.dropOrphans(func(o Orphan) bool { return o.NodeID == n.ID })
@@ -164,7 +168,8 @@ func (*Resume) apply(s *state, _ string) Result {
 		return s.done()
 	}
 	s.hold = hold{Orphans: s.hold.Orphans}
-	s.notifications.Alive = signOfLife{} // It is as old as the backup, and says nothing about the outage.
+	// The last sign of life is as old as the backup, so it doesn't show how long the outage was.
+	s.notifications.Alive = signOfLife{}
 	s.touch(WatchKey{Table: TableSettings})
 	absent := &NodesDown{Reason: reason.NotReported.New()}
 	for _, n := range s.nodes.rows.Items() {

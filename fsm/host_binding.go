@@ -23,14 +23,16 @@ func newHostBindings() rowtree.Tree[api.HostBinding] {
 // HostBindings returns the bindings that keep a slot of a task on its node.
 func (t *tables) HostBindings(j *api.Job, task *api.Task, slot uint32) []api.HostBinding {
 	var candidates []api.HostBinding
-	if t.hostBindings.Len() > 0 { // Every placement asks.
+	// Fast path: this runs for every placement.
+	if t.hostBindings.Len() > 0 {
 		candidates = t.hostBindings.While(api.HostBinding{Job: j.VolumeOwner(), Slot: slot},
 			func(b api.HostBinding) bool { return b.Job == j.VolumeOwner() && b.Slot == slot })
 	}
 	if len(candidates) == 0 {
 		return nil
 	}
-	if parent := t.currentJob(j.Parent); j.OneOff != nil && parent != nil { // It lacks the parent's other tasks.
+	// A one-off job has only one of its parent's tasks, but the lookup needs all of them.
+	if parent := t.currentJob(j.Parent); j.OneOff != nil && parent != nil {
 		j = new(*j)
 		j.Tasks = parent.Tasks
 	}
@@ -59,17 +61,19 @@ func (t *tables) checkHostBindings(j *api.Job, task string, slot uint32, node st
 	return ""
 }
 
-// bindHostPaths is like bind.
+// bindHostPaths binds the placement's slot to the host paths that it writes to. See bind for why it does so now.
 func (s *state) bindHostPaths(j *api.Job, p *model.Placement) {
 	task := j.Task(p.Task)
 	if len(task.WrittenHostPaths()) == 0 {
 		return
 	}
-	for _, old := range s.HostBindings(j, task, p.Slot) { // They may be those of the task's former name.
+	// Delete the old bindings first, because they may have the task's previous name.
+	for _, old := range s.HostBindings(j, task, p.Slot) {
 		s.hostBindings.Delete(old)
 	}
 	n, _ := s.nodes.get(p.Node)
-	owner := cmp.Or(s.currentJob(j.VolumeOwner()), j) // A console or a release step comes from no file.
+	// Use the owner's job, because a console or a release step has no task file.
+	owner := cmp.Or(s.currentJob(j.VolumeOwner()), j)
 	for _, b := range j.NewHostBindings(task, p.Slot) {
 		b.VolumeUse = mountOfHostPath(owner, task, b.Source).use()
 		s.putHostBinding(b, n.node)
@@ -85,7 +89,7 @@ func (s *state) putHostBinding(b api.HostBinding, n *api.Node) {
 	}
 }
 
-// bindOrphan keeps a slot with the host paths that it has written to since the snapshot.
+// bindOrphan binds an orphan's slot to the host paths that it has written to since the snapshot.
 func (s *state) bindOrphan(o Orphan, n *api.Node) {
 	for _, b := range o.HostPaths {
 		if old, known := s.hostBindings.Get(b); known && !old.Unused {
@@ -96,7 +100,7 @@ func (s *state) bindOrphan(o Orphan, n *api.Node) {
 	}
 }
 
-// writerOfHostPath returns the task of j that goes on with a binding, or nil.
+// writerOfHostPath returns the task of j that uses a binding, or nil.
 func (t *tables) writerOfHostPath(j *api.Job, b api.HostBinding) *api.Task {
 	for _, task := range j.Tasks {
 		for _, o := range t.HostBindings(j, task, b.Slot) {
@@ -116,7 +120,8 @@ func mountOfHostPath(j *api.Job, task *api.Task, source string) mount {
 	return mount{job: j, tasks: []*api.Task{task}, seen: task.UseOf(source).Mounts}
 }
 
-// refreshHostBindings follows a machine that has rejoined, and ends the bindings to what has turned out to be no data.
+// refreshHostBindings moves a machine's bindings to n if the machine has rejoined as that node. It also ends the node's
+// bindings to paths that turn out to hold no lasting files.
 func (s *state) refreshHostBindings(n *api.Node, joined bool) {
 	machine := n.Machine()
 	for _, b := range s.AllHostBindings() {

@@ -28,7 +28,8 @@ func (j *job) reachesHost() bool {
 func (s *state) indexHostAccess(j *job) bool {
 	row := hostJobNamed(j.name)
 	reaches := j.reachesHost()
-	if _, listed := s.hostJobs.Get(row); listed == reaches {
+	_, listed := s.hostJobs.Get(row)
+	if listed == reaches {
 		return false
 	}
 	had := s.HasHostAccess(row.namespace)
@@ -57,8 +58,10 @@ func (t *tables) HasHostAccess(namespace string) bool {
 // HostNamespaces returns the namespaces with host access, sorted. It takes one look-up for each. A change counts as a
 // change of TableGrants.
 func (t *tables) HostNamespaces() (names []string) {
-	for name := t.firstHostNamespace(""); name != ""; name = t.firstHostNamespace(name + "\x00") {
+	name := t.firstHostNamespace("")
+	for name != "" {
 		names = append(names, name)
+		name = t.firstHostNamespace(name + "\x00") // the first string that sorts after name
 	}
 	return names
 }
@@ -67,7 +70,8 @@ func (t *tables) HostNamespaces() (names []string) {
 func (t *tables) hostJobsIn(namespace string) (names []string) {
 	inside := func(row hostJob) bool { return row.namespace == namespace }
 	for _, row := range t.hostJobs.While(hostJob{namespace: namespace}, inside) {
-		if _, listed := t.hostJobs.Get(hostJobNamed(t.currentJob(row.job).Parent)); !listed {
+		parent := hostJobNamed(t.currentJob(row.job).Parent)
+		if _, listed := t.hostJobs.Get(parent); !listed {
 			names = append(names, row.job)
 		}
 	}

@@ -6,8 +6,8 @@ import (
 	"cube/api"
 )
 
-// checkHostOwners refuses a host that another namespace keeps for a stopped job or a rollback, or that an administrator
-// has assigned to it. wanted has the claims of the jobs, which give up all others.
+// checkHostOwners refuses a host that belongs to another namespace. A namespace keeps a host for a stopped job, for a
+// rollback, or because an administrator has assigned it. wanted has all claims that the submitted jobs will have.
 func (t *tables) checkHostOwners(jobs []*api.Job, wanted *api.RouteClaimSet) error {
 	type use struct{ namespace, host string }
 	used := map[use]bool{}
@@ -29,7 +29,8 @@ func (t *tables) checkHostOwners(jobs []*api.Job, wanted *api.RouteClaimSet) err
 			used[use{j.Namespace(), c.Host}] = true
 		}
 		for _, c := range j.RouteClaims() {
-			// An assignment ends no route, so it must not block an update or a rollback either.
+			// Skip the hosts that the namespace already uses. Assigning a host elsewhere doesn't remove existing
+			// routes, so it must not block their update or rollback.
 			if c.Host == "" || used[use{j.Namespace(), c.Host}] {
 				continue
 			}

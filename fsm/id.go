@@ -47,6 +47,7 @@ func (t *tables) find(prefix string, rows int, exists func(api.ID) bool, all fun
 // findPossible looks up every counter value that matches prefix, in the current epoch and all earlier ones.
 func (t *tables) findPossible(prefix string, exists func(api.ID) bool) []api.ID {
 	var out []api.ID
+	// open is the number of counter digits that the prefix leaves out. Each hex digit has 4 bits.
 	open := max(0, 8-len(prefix))
 	for epoch := range t.epoch + 1 {
 		for n := range uint64(1) << (4 * open) {

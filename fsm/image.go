@@ -68,9 +68,11 @@ func (t *tables) ResolveImage(namespace api.Root, r api.ImageRef) *api.Image {
 // findImage looks up a tag or a digest prefix. The returned tag is "" if the image was found by its digest.
 func (t *tables) findImage(r api.ImageRemoval) (image *api.Image, tag string, err error) {
 	if ref, err := api.ParseImageRef(r.Image); err == nil {
-		if i := t.ResolveImage(api.RootNamespace(r.Namespace), ref); i != nil && ref.Digest == "" {
+		i := t.ResolveImage(api.RootNamespace(r.Namespace), ref)
+		if i != nil && ref.Digest == "" {
 			return i, ref.NameAndTag(), nil
-		} else if i != nil {
+		}
+		if i != nil {
 			return i, "", nil
 		}
 	}

@@ -23,7 +23,9 @@ func (t *tables) EssentialVersions(name string) map[uint64]bool {
 	}
 	before := j.lastStable()
 	if before < 0 {
-		before, _ = j.previous() // Jobs without deployments have no stable versions. On error, this is the current one.
+		// Jobs without deployments have no stable versions. If previous fails, it returns 0, which is the current
+		// version.
+		before, _ = j.previous()
 	}
 	for i, v := range j.versions {
 		if i == before || len(v.job.Tags) > 0 || v.job == j.launchedVersion() {

@@ -60,7 +60,7 @@ func counted(j *job, a allocation) (counts, occupies bool) {
 		return false, false // The slot is not done, so it waits for another instance.
 	}
 	if j.current().Type == api.JobBatch && uint64(a.version) != j.current().Version {
-		return false, false // Likewise. In an array, that wait can be long.
+		return false, false // This slot also waits for another instance. In an array, that can take long.
 	}
 	return true, true
 }

@@ -49,7 +49,8 @@ func (s *Snapshot) jobStatus(j *api.Job, t *counters, sum *api.JobSummary) strin
 	failing := status == api.JobUnhealthy || sum.Failing > 0
 	runsOnEveryNode := j.Type.EveryNode() && !j.Stopped && !j.Launches()
 	switch {
-	case j.Type != api.JobService && s.ReleaseWait(j).Failed: // A service has a deployment that fails.
+	case j.Type != api.JobService && s.ReleaseWait(j).Failed:
+		// Services are left out, because their deployment reports the failed release step.
 		return api.JobUpdateFailed
 	case status == api.JobWaiting && s.scheduleBlocked(j):
 		return api.JobBlocked
@@ -65,7 +66,8 @@ func (s *Snapshot) jobStatus(j *api.Job, t *counters, sum *api.JobSummary) strin
 	return status
 }
 
-// scheduleBlocked reports whether a periodic job's runs keep being skipped. That ends with the run that was in the way.
+// scheduleBlocked reports whether a periodic job's runs keep being skipped. It is false once the run that blocked them
+// has ended.
 func (s *Snapshot) scheduleBlocked(j *api.Job) bool {
 	if j.Launched == nil || !j.Launched.Blocked {
 		return false
@@ -154,7 +156,8 @@ func (s *Snapshot) updateStatus(j *api.Job, t *counters, desired int) string {
 	return api.JobUpdating
 }
 
-// leftUnfinished reports whether a failed deployment still matters. It doesn't if all its instances have come to work.
+// leftUnfinished reports whether a failed deployment still matters. It doesn't if all its instances have since become
+// healthy.
 func leftUnfinished(d *model.Deployment, t *counters, desired int) bool {
 	outdated := t.wanted > t.current
 	tooFewWork := d.Before != 0 && int(t.currentHealthy+t.counts[api.PhaseComplete]) < desired

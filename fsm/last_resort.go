@@ -39,12 +39,12 @@ func (t *tables) mayBeLastResort(a *allocation) bool {
 	if task.HasStandbys() || slices.ContainsFunc(task.Ports, closesWhenUnhealthy) {
 		return false
 	}
-	return !slices.ContainsFunc(t.allocations.ofSlot(a.job, a.task, a.slot), func(o allocation) bool {
-		return o.id > a.id || (o.id < a.id && o.live())
-	})
+	newerOrLive := func(o allocation) bool { return o.id > a.id || (o.id < a.id && o.live()) }
+	return !slices.ContainsFunc(t.allocations.ofSlot(a.job, a.task, a.slot), newerOrLive)
 }
 
-// endLastResortsOn gives up the instances that a returning node has not recovered, in case it goes down again.
+// endLastResortsOn clears lastResort on the instances that a returning node has not recovered. Otherwise, they would
+// get traffic if the node went down again.
 func (s *state) endLastResortsOn(old *api.Node) {
 	if old == nil || old.Status != api.NodeDown {
 		return
@@ -56,7 +56,8 @@ func (s *state) endLastResortsOn(old *api.Node) {
 	}
 }
 
-// endLastResort leaves the modify index alone, because neither users nor the node see the change.
+// endLastResort clears an allocation's lastResort flag. It doesn't change the modify index, because neither users nor
+// the node see the flag.
 func (s *state) endLastResort(id api.ID) {
 	a, _ := s.allocations.get(id)
 	a.lastResort = false

@@ -62,8 +62,8 @@ func (b *LaunchJob) apply(s *state, who string) Result {
 // dispatchJob handles a dispatch request by launching a child job. If the request is a duplicate, the existing job is
 // returned.
 func (s *state) dispatchJob(b *LaunchJob, parent *api.Job, jobs launch.Jobs, who string) Result {
-	d, err := s.jobs.launches.Dispatch(parent, b.Dispatch, jobs, who,
-		func() string { return s.text.Format(s.newID())[:8] })
+	newDigits := func() string { return s.text.Format(s.newID())[:8] }
+	d, err := s.jobs.launches.Dispatch(parent, b.Dispatch, jobs, who, newDigits)
 	if err != nil {
 		return refused(s.index, err)
 	}
@@ -82,9 +82,9 @@ func (s *state) dispatchJob(b *LaunchJob, parent *api.Job, jobs launch.Jobs, who
 	return r
 }
 
-// stopBrokenRuns stops the broken runs that a periodic job launched before it was last changed. They can't get the
-// correction, and they would keep later runs from starting, or hold on to their volumes and capacity. Runs of a
-// parameterized job are left alone, because no later run does their work.
+// stopBrokenRuns stops the broken runs that a periodic job launched before it was last changed. Such runs don't get the
+// fix. They would block later runs, or hold on to their volumes and capacity. Runs of a parameterized job are left
+// alone, because no later run does their work.
 func (s *state) stopBrokenRuns(parent *api.Job, who string) {
 	if parent.Periodic == nil || parent.Held() {
 		return

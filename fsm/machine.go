@@ -34,8 +34,8 @@ type Machine struct {
 }
 
 // sharedSnapshot is the snapshot for the readers that arrive between two entries. Only the first of them takes
-// Machine.mu. If all did, a busy server would apply one entry each time that thousands of readers have had their turn.
-// The others wait on a channel, because a sync.Once would wake them one by one.
+// Machine.mu. Otherwise, Apply would wait behind thousands of readers for each entry. The other readers wait on a
+// channel, because a sync.Once would wake them one by one.
 type sharedSnapshot struct {
 	claimed  atomic.Bool
 	ready    chan struct{} // closed once snapshot is set

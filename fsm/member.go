@@ -20,7 +20,8 @@ func (b *AcceptMember) apply(s *state, who string) Result {
 		if old.Revoked || !sameMember {
 			return refused(s.index, api.Errorf(api.CodeConflict, "ID %.8s is already in use or has been revoked. Restart a client with -new-identity. For a server, delete only DATA-DIR/server", m.ID))
 		}
-		if m.Admission != nil { // The machine has shown a new code before it learned of the first acceptance.
+		if m.Admission != nil {
+			// The machine showed a new code before it learned that it was already accepted.
 			again := *old
 			again.Admission = m.Admission
 			s.trust.setMember(&again)

@@ -23,8 +23,9 @@ func (s *state) intern(name string) uint32 {
 	return h
 }
 
-// freeNames makes the handles of unused names spare, because every run has a new name. It reads all rows, so it waits
-// until the names have doubled. Like restoring a snapshot, it has no effect on the replicated state.
+// freeNames lets intern reuse the handles of unused names. Every run has a new name, so the list would otherwise grow
+// forever. freeNames reads all rows, so it waits until the number of names has doubled. It has no effect on the
+// replicated state.
 func (s *state) freeNames() {
 	if len(s.handles) <= 2*s.keptNames {
 		return
@@ -72,8 +73,8 @@ func (t *tables) usedNames() []bool {
 // this list, which is the same on all servers.
 func (t *tables) persistNames(k *snapshotWriter) {
 	var handles []uint32
-	for h, is := range t.usedNames() {
-		if is {
+	for h, used := range t.usedNames() {
+		if used {
 			handles = append(handles, uint32(h))
 		}
 	}

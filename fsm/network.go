@@ -40,8 +40,9 @@ func (s *state) setNetwork(network api.Network) {
 // Network returns the settings of the private network.
 func (t *tables) Network() api.Network { return t.network }
 
-// joinNetwork sets n.Network for a node that registers. A new private address is derived from the node's ID, so a node
-// that a restored backup doesn't know gets its address again, and a new node hardly ever gets that of a removed one.
+// joinNetwork sets n.Network for a node that registers. A new private address is derived from the node's ID. A node
+// therefore gets the same address again after the cluster is restored from an older backup. And a new node rarely gets
+// the address of a removed one.
 func (s *state) joinNetwork(n *api.Node) error {
 	n.Network = api.NodeNetwork{Network: s.network}
 	if err := s.checkTunnel(n); err != nil {
@@ -60,7 +61,7 @@ func (s *state) joinNetwork(n *api.Node) error {
 	size := api.PrefixSize(pool)
 	for i := range size {
 		address := api.AddressAt(pool, (hash.Sum32()+i)%size)
-		// Some programs take addresses that end in 0 or 255 for those of a network.
+		// Some programs mistake addresses that end in 0 or 255 for network or broadcast addresses.
 		last := address.As4()[3]
 		if last == 0 || last == 255 {
 			continue

@@ -92,7 +92,7 @@ func (o *nodeOrder) handle(t *nodeTables, ordinal int) uint32 {
 	return 0
 }
 
-// putNode writes to n.node, so that must be a copy which no snapshot has.
+// putNode stores a row. It modifies n.node, so that must be a copy that no snapshot shares.
 func (s *state) putNode(n nodeRow) {
 	old, known := s.nodes.get(n.id)
 	n.node.ModifyIndex = s.index

@@ -107,7 +107,8 @@ func (t *tables) isDisconnected(a *allocation) bool {
 	if _, away := slices.BinarySearch(t.nodes.disconnected, a.node); !away {
 		return false
 	}
-	task := t.taskOf(a) // One that tolerates no disconnect has just been recovered.
+	// A live allocation whose task tolerates no disconnect has just been recovered, so it is not disconnected.
+	task := t.taskOf(a)
 	return task == nil || task.Disconnect.Tolerated()
 }
 

@@ -41,7 +41,8 @@ func (s *state) nodesDown(b *NodesDown) Result {
 		}
 		s.updateDisconnection(id, kept)
 		if len(s.OrphansOn(id)) > 0 {
-			s.resourcesFreed() // The jobs that wait for them need other advice now.
+			// Wake the jobs that wait for these orphans. Their reason changes now that the node is down; see waitFor.
+			s.resourcesFreed()
 		}
 	}
 	s.jobs.rows.Scan(func(j *job) bool {

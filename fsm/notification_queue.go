@@ -47,7 +47,8 @@ func (s *state) setNotifyReceivers(webhooks []api.Webhook) {
 		}
 		cursors = append(cursors, c)
 	}
-	if len(q.Cursors) == 0 { // The leader may have had no reason to give signs of life.
+	// Without receivers, the leader may not have recorded signs of life. The gap must not count as an outage.
+	if len(q.Cursors) == 0 {
 		q.Alive = signOfLife{}
 	}
 	s.setNotifyCursors(cursors)
@@ -146,7 +147,8 @@ func (s *state) queueCrashes() {
 	}
 }
 
-// priority ranks a notification for evict.
+// priority ranks a notification for evict, which drops the lowest rank first. Rank 0 is for a notification that its
+// only receiver no longer needs.
 func (q *notificationQueue) priority(n *model.Notification) int {
 	i := q.find(n.Receiver)
 	received := i < 0 || q.Cursors[i].Position >= n.Seq // or its receiver is gone
@@ -161,7 +163,8 @@ func (q *notificationQueue) priority(n *model.Notification) int {
 	return 1
 }
 
-// evict drops one of the notifications with the lowest priority: the oldest of the namespace that has the most.
+// evict drops one notification with the lowest priority. It picks the namespace that has the most of those, and drops
+// the oldest.
 func (q *notificationQueue) evict() {
 	byPriority := func(a, b *model.Notification) int { return q.priority(a) - q.priority(b) }
 	least := q.priority(slices.MinFunc(q.Pending, byPriority))
@@ -188,7 +191,8 @@ func (q *notificationQueue) after(position uint64) []*model.Notification {
 	if position >= q.Last {
 		return nil
 	}
-	return q.Pending[sort.Search(len(q.Pending), func(i int) bool { return q.Pending[i].Seq > position }):]
+	first := sort.Search(len(q.Pending), func(i int) bool { return q.Pending[i].Seq > position })
+	return q.Pending[first:]
 }
 
 // NotifyCursors returns the cursors of all receivers. The caller must not modify them.

@@ -57,8 +57,8 @@ func (s *state) openConsole(parent *api.Job, r *api.ConsoleRequest, who string) 
 	child := parent.ConsoleJob(t, r)
 	child.SubmittedBy = who
 	writesToService := r.Write && !parent.Type.Completes()
-	// Without r.Write, only a crashing instance has to make way. A run of a periodic or parameterized job never does,
-	// because it gives up by itself.
+	// yields reports whether an instance must stop, so that the console can write to its volume. Without r.Write, only
+	// a crashing instance must. A run of a periodic or parameterized job never must, because it ends by itself.
 	yields := func(a *allocation, _ api.VolumeRequest) bool {
 		if parent.Launches() {
 			return false
@@ -77,10 +77,11 @@ func (s *state) openConsole(parent *api.Job, r *api.ConsoleRequest, who string) 
 	return result
 }
 
-// crashing reports whether an instance is in a crash loop. One that is slow to start is not: it may be restoring a
-// backup, or recovering from a power cut.
+// crashing reports whether an instance is in a crash loop. A slow start doesn't count, because the instance may be
+// restoring a backup, or recovering from a power cut.
 func (s *state) crashing(a *allocation) bool {
-	const settled = time.Minute // Restarts add up over months, so they say little about a program that has run so long.
+	// Restarts add up over months. If the program has now run this long, they don't indicate a crash loop.
+	const settled = time.Minute
 	if !a.keepsFailing() || a.health == api.HealthHealthy {
 		return false
 	}
@@ -99,12 +100,14 @@ func (s *state) slotInstances(job, task string, slot uint32) (instances []alloca
 	return instances
 }
 
-// lendVolumes decides how a new one-off job may use the volumes of its parent's slot, and changes it accordingly. It
-// writes to a single-writer volume if each instance that does so yields. Otherwise, it only reads that volume.
+// lendVolumes decides how a new one-off job may use the volumes of its parent's slot, and changes child accordingly.
+// The job may write to a single-writer volume if yields is true for the instance that writes to it now. Otherwise, the
+// job only reads that volume.
 func (s *state) lendVolumes(parent, child *api.Job, yields func(*allocation, api.VolumeRequest) bool) error {
 	o, task := child.OneOff, child.Tasks[0]
 	instances := s.slotInstances(parent.Name, task.Name, o.Slot)
-	// A second console doesn't wait for the first, because somebody is waiting for it in turn.
+	// If another one-off job has the volumes, a console only reads them. It doesn't wait, because a user is waiting for
+	// the console.
 	taken := o.Console && slices.ContainsFunc(s.OneOffs(parent.Name), func(r model.OneOffRun) bool {
 		sameSlot := r.Task() == task.Name && r.Job.OneOff.Slot == o.Slot
 		return r.Active && r.Job.OneOff.Exclusive && sameSlot
@@ -149,7 +152,8 @@ func (t *tables) writerAmong(instances []allocation, v api.VolumeRequest) *alloc
 	return nil
 }
 
-// pinToData keeps a one-off job on the node with its slot's data, wherever its own bindings would not.
+// pinToData constrains a one-off job to the node that has its slot's data, unless the job's own bindings already keep
+// it there.
 func (t *tables) pinToData(parent, child *api.Job, instances []allocation) error {
 	o, task := child.OneOff, child.Tasks[0]
 	o.NoBindings = o.Slot > 0 || parent.Type.EveryNode()
@@ -182,7 +186,8 @@ func (t *tables) pinToData(parent, child *api.Job, instances []allocation) error
 func (s *state) launchOneOff(child *api.Job, infix, who string) RegisteredJob {
 	const digits = 8
 	namespace, stem := api.SplitName(child.Parent)
-	stem = strings.TrimRight(stem[:min(len(stem), api.MaxNameLength-len(infix)-digits)], "-")
+	maxStem := api.MaxNameLength - len(infix) - digits
+	stem = strings.TrimRight(stem[:min(len(stem), maxStem)], "-")
 	for child.Name == "" || s.isJob(child.Name) {
 		child.Name = api.QualifiedName(namespace, stem+infix+s.text.Format(s.newID())[:digits])
 	}

@@ -49,7 +49,7 @@ func (s *state) dropPreview(namespace string) {
 	s.touch(WatchKey{Table: TableQuotas})
 }
 
-// previewsOf returns the namespaces of a parent's previews, those that expire first in front.
+// previewsOf returns the namespaces of a parent's previews, in the order in which they expire.
 func (t *tables) previewsOf(parent api.Root) (live, deleting []string) {
 	byExpiry := func(a, b api.Preview) int { return a.Expires.Compare(b.Expires) }
 	for _, p := range slices.SortedStableFunc(slices.Values(t.previews.Rows), byExpiry) {
@@ -124,7 +124,8 @@ func (t *tables) CheckPreviews(namespace string) error {
 	case int64(len(live)) >= *limit:
 		return api.Errorf(api.CodeConflict, "namespace %[1]s has reached its limit of %[2]d previews (%[3]s). Delete one with 'cube namespace delete NAME', or ask an admin to run 'cube namespace set %[1]s -previews %[4]d'",
 			parent, *limit, cmp.Or(brief.List(live, 20), "none"), len(live)+1)
-	case len(deleting) >= api.MaxPreviews: // Up to here, a node that is down doesn't block new previews.
+	case len(deleting) >= api.MaxPreviews:
+		// A node that is down can delay deletions. That only blocks new previews at this limit.
 		return api.Errorf(api.CodeConflict, "too many previews wait for their deletion: see 'cube namespace status %s'", deleting[0])
 	}
 	return nil
@@ -163,7 +164,7 @@ func (r *PreviewRemains) Advances() bool { return len(r.running)+len(r.ended) > 
 
 func (r *PreviewRemains) empty() bool { return !r.HasJobs() && len(r.Volumes)+len(r.WaitsFor) == 0 }
 
-// PreviewRemains scans the volumes of all nodes.
+// PreviewRemains returns what is left of a preview. It scans the volumes of all nodes.
 func (t *tables) PreviewRemains(namespace string) (r PreviewRemains) {
 	nodes := map[string]bool{}
 	for _, j := range t.rowsIn(namespace) {
@@ -200,8 +201,8 @@ func (t *tables) PreviewRemains(namespace string) (r PreviewRemains) {
 	return r
 }
 
-// StrayPreviews returns the forgotten previews of which a volume has turned up, for example with a node that was away
-// for days. possible is false if no namespace allows previews.
+// StrayPreviews returns the deleted previews that still have a volume, for example on a node that was down for days.
+// possible is false if no namespace allows previews.
 func (s *Snapshot) StrayPreviews() (found []api.Preview, possible bool) {
 	if !slices.ContainsFunc(s.quotas.all(), func(row quotaRow) bool { return row.Quota.Previews != nil }) {
 		return nil, false
@@ -300,7 +301,7 @@ func (b *DeletePreview) apply(s *state, who string) Result {
 // byLeader reports whether the leader deletes the preview, because it has expired or a node is full.
 func (b *DeletePreview) byLeader() bool { return b.IfExpired || b.FullNode != "" }
 
-// begin returns the preview's row for the time of its deletion.
+// begin returns the row that the preview has while it is being deleted.
 func (b *DeletePreview) begin(p api.Preview, now time.Time) api.Preview {
 	overrulesEviction := !b.byLeader() && p.FullNode != ""
 	if p.Deleting && !overrulesEviction {

@@ -42,7 +42,8 @@ func (b *RecordProblems) apply(s *state, _ string) Result {
 
 func (s *state) isReceiver(name string) bool { return name == "" || s.notifications.find(name) >= 0 }
 
-// deleteProblems always replaces the list, which snapshots share.
+// deleteProblems deletes the selected records. It always copies the list, so the caller can then modify it without
+// affecting snapshots.
 func (s *state) deleteProblems(selects func(*model.ProblemRecord) bool) {
 	s.problems = slices.DeleteFunc(slices.Clone(s.problems), selects)
 }

@@ -7,9 +7,11 @@ import (
 	"cube/internal/model"
 )
 
-// recoverLost takes back the lost instances that a returning node still runs, unless something has taken their place.
-// Stopping them would only start them again, and a database would be down for nothing. This is the only way out of a
-// terminal phase. The node has not begun to stop them, and gets no assignments while it is down.
+// recoverLost makes lost instances live again if a returning node still runs them, and nothing has replaced them.
+// Otherwise, they would be stopped and started again, and a database would be down for nothing.
+//
+// This is the only way out of a terminal phase. It is safe because a node gets no assignments while it is down, so it
+// has not begun to stop these instances.
 func (s *state) recoverLost(old *api.Node, running []api.ID) {
 	if old == nil || old.Status != api.NodeDown {
 		return
@@ -54,9 +56,8 @@ func (t *tables) stillAwaited(a *allocation) bool {
 	if a.slot >= j.count(a.task) || t.slotDone(j, a.task, a.slot) {
 		return false
 	}
-	if slices.ContainsFunc(t.allocations.ofSlot(a.job, a.task, a.slot), func(o allocation) bool {
-		return o.live() || o.id > a.id
-	}) {
+	liveOrNewer := func(o allocation) bool { return o.live() || o.id > a.id }
+	if slices.ContainsFunc(t.allocations.ofSlot(a.job, a.task, a.slot), liveOrNewer) {
 		return false
 	}
 	if t.lostItsTurn(j, a) {
@@ -71,7 +72,8 @@ func (t *tables) stillAwaited(a *allocation) bool {
 	return t.hasItsLocks(a) && t.ownsItsData(n.node, version, task, a.slot)
 }
 
-// lostItsTurn reports whether a lost allocation's run has been given up, or others have used up api.Task.Parallel.
+// lostItsTurn reports whether a lost allocation's run no longer has its turn, or whether other instances have reached
+// the limit api.Task.Parallel.
 func (t *tables) lostItsTurn(j *job, a *allocation) bool {
 	limit, live := j.current().Task(t.names[a.task]).Parallel, 0
 	t.eachOfJob(j.handle, func(o allocation) bool {

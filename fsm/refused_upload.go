@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// refusedUploadMemory ends the problem if nobody tries again.
+	// refusedUploadMemory is how long a refused upload counts as a problem if nobody tries again.
 	refusedUploadMemory = 24 * time.Hour
 	maxRefusedUploads   = 100
 )
@@ -26,7 +26,8 @@ func (b *RecordRefusedUpload) apply(s *state, _ string) Result {
 	return s.done()
 }
 
-// forgetRefusedUpload replaces the list, which snapshots share. An empty name matches any.
+// forgetRefusedUpload deletes a namespace's note if it has the given name. An empty name matches any. It builds a new
+// list, because snapshots share the old one.
 func (s *state) forgetRefusedUpload(namespace, name string) {
 	var kept []model.RefusedUpload
 	for _, u := range s.refusedUploads {

@@ -101,7 +101,7 @@ func (t *tables) checkVersions(jobs []*api.Job) error {
 	return t.CheckAddresses(jobs...)
 }
 
-// noteOrigin records a job's file and its set, or that it has none. That is no change that needs a new version.
+// noteOrigin records a job's file and its set, which may be empty. It doesn't create a new version.
 func (s *state) noteOrigin(j *api.Job, set string) {
 	row := s.jobs.get(j.Name)
 	file := cmp.Or(j.File, row.current().File)

@@ -95,7 +95,9 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 		s.nodes.order = &nodeOrder{}
 	}
 	engineBack := node.EngineLost() && !node.EngineDown()
-	if engineBack { // Lost instances may have outlived the engine, and must stop before others get their volumes.
+	// Lost instances may have kept running while the engine was down. The node must stop them before other instances
+	// get their volumes.
+	if engineBack {
 		status = api.NodeInitializing
 		node.Disconnection = &api.Disconnection{Since: node.Disconnection.Since, Until: s.time(), Engine: true}
 	}
@@ -139,9 +141,9 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 	return s.done()
 }
 
-// staysReady reports whether a registration only reports a change, so that there are no leftover instances to stop. A
-// restart of the agent may leave some, and so may a restore of the cluster. Other nodes must then wait for those that
-// write to a volume or a shared directory.
+// staysReady reports whether a registration only reports a change, so that the node has no leftover instances to stop.
+// A restart of the agent can leave such instances. So can a restore of the cluster, but that only matters if the node
+// has volumes or shared directories: other nodes must wait until their writers have stopped.
 func staysReady(old, n *api.Node) bool {
 	hasData := len(n.Volumes)+len(n.SharedDirectories) > 0
 	if old.Restored && hasData {

@@ -87,8 +87,9 @@ func (t *tables) ReleaseWait(j *api.Job) (w model.ReleaseWait) {
 	return w
 }
 
-// LaunchedVersion returns the version whose tasks a periodic or parameterized job launches. That is an earlier one
-// while the current one waits for a release step. The result is nil if there is none, and for other jobs.
+// LaunchedVersion returns the version whose tasks a periodic or parameterized job launches. While the current version
+// waits for a release step, that is an earlier version. The result is nil if there is no such version, and for other
+// jobs.
 func (t *tables) LaunchedVersion(name string) *api.Job { return t.jobs.get(name).launchedVersion() }
 
 func (j *job) launchedVersion() *api.Job {

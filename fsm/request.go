@@ -38,7 +38,8 @@ func (t *requestTable) copy() requestTable { return requestTable{t.rows.Copy()} 
 func withoutSubmitter(b Body) Body {
 	if revert, ok := b.(*RevertJob); ok {
 		out := *revert
-		out.Admitted = nil // The first attempt has changed what there is to admit.
+		// A retry admits other versions, because the first attempt has changed the jobs.
+		out.Admitted = nil
 		return &out
 	}
 	register, ok := b.(*RegisterJobs)

@@ -85,7 +85,7 @@ func (s *state) checkRestartSelection(row *job, task string, slots []int) (compl
 	if !v.job.Type.Completes() && !v.job.Type.EveryNode() {
 		return false, nil
 	}
-	left := false
+	anyIncomplete := false
 	for i, t := range v.job.Tasks {
 		if task != "" && t.Name != task {
 			continue
@@ -100,10 +100,10 @@ func (s *state) checkRestartSelection(row *job, task string, slots []int) (compl
 		if len(slots) > 0 {
 			existing = slots
 		}
-		left = left || slices.ContainsFunc(existing,
-			func(slot int) bool { return !s.completed(row, v.job.Version, v.handles[i], uint32(slot)) })
+		incomplete := func(slot int) bool { return !s.completed(row, v.job.Version, v.handles[i], uint32(slot)) }
+		anyIncomplete = anyIncomplete || slices.ContainsFunc(existing, incomplete)
 	}
-	return !left && v.job.Type.Completes(), nil
+	return !anyIncomplete && v.job.Type.Completes(), nil
 }
 
 // placedSlots returns the given task's slots in sorted order. For system jobs, only slots that have allocations are
@@ -149,7 +149,9 @@ func (s *state) addRenewals(row *job, next *api.Job, r registration) {
 	next.Restarted = next.Restarted.With(model.DependentRestarts(old, next)...)
 	if reruns := s.reruns(old, next, r.cause); len(reruns) > 0 {
 		next.Restarted = next.Restarted.With(reruns...)
-		// As a restart, it pushes nothing out of the history, and a revert skips it. But its traffic isn't judged.
+		// Mark an otherwise unchanged version as a restart. It then pushes no version out of the history, and a revert
+		// skips it. But the traffic of a restart isn't judged, so do this only after a stable version or another
+		// restart.
 		stableOrRestart := old.Stable || old.IsRestart()
 		if stableOrRestart && api.SpecEqual(old, next) {
 			var tasks []string

@@ -78,8 +78,8 @@ func (t *tables) PlanRevert(b *RevertJob) (*RevertPlan, error) {
 	return plan, nil
 }
 
-// undoRuns takes a job back to the version at pos, and with it the jobs that its later runs have changed. If pos
-// is past the oldest version, the run that created the job counts too.
+// undoRuns plans to revert a job to the version at pos. The plan includes the other jobs that were changed by the same
+// runs. If pos is past the oldest version, the run that created the job is undone too.
 func (t *tables) undoRuns(row *job, pos int, alone bool) *RevertPlan {
 	undone := row.changesSince(pos)
 	plan := &RevertPlan{Jobs: []RevertedJob{{Current: row.current(), Target: new(*undone.target)}},
@@ -140,7 +140,8 @@ func changeOf(v *api.Job) changeID {
 // undoneChanges is what a revert takes back of the job that it names. A restart is no change.
 type undoneChanges struct {
 	current, target *api.Job
-	// Both have the newest first. A new secret doesn't tie its users together, so it is no run.
+	// all lists the changes, newest first. runs is the same list without the changes of secrets. Jobs that only share a
+	// secret are not reverted together.
 	all, runs []changeID
 	complete  bool // no version between the two has been dropped
 }
@@ -178,7 +179,8 @@ func (u undoneChanges) firstRunOf(other *job) int {
 	return -1
 }
 
-// targetOf returns the version to which another job goes back, or why it stays, or neither.
+// targetOf returns the version to which another job is reverted, or why the job stays as it is. It returns neither if
+// there is nothing to revert.
 func (u undoneChanges) targetOf(other *job) (*api.Job, api.Reason) {
 	current := other.current()
 	first := u.firstRunOf(other)
@@ -215,8 +217,9 @@ func (u undoneChanges) mayHavePruned(j *api.Job) bool {
 	return sameSet && j.Stopped && j.ModifyIndex > u.runs[len(u.runs)-1].index
 }
 
-// withUpkeep returns a copy of another job's target with the counts and secrets that the job has got since the version
-// at first, apart from the undone changes. It also reports whether anything else has changed.
+// withUpkeep returns a copy of another job's target that keeps later changes of counts and secrets. Those are the
+// changes since the version at position first, except for the undone ones. changed reports whether anything else was
+// changed since then.
 func (u undoneChanges) withUpkeep(target *api.Job, other *job, first int) (_ *api.Job, changed bool) {
 	secrets := target.SecretVersions()
 	scaled := false
@@ -256,8 +259,8 @@ func scaledByHand(v *api.Job) bool {
 	return measured == ""
 }
 
-// keepDatabases leaves the tasks as they are that the target would downgrade. If one doesn't fit into the earlier
-// version, it remains a downgrade, which the guard finds.
+// keepDatabases gives the target the current version of each task that it would downgrade. If such a task doesn't fit
+// into the earlier version, the downgrade remains, and the guard finds it.
 func (j *RevertedJob) keepDatabases() {
 	for _, d := range j.Current.Downgrades(j.Target) {
 		name := d.Earlier.Name
@@ -268,7 +271,8 @@ func (j *RevertedJob) keepDatabases() {
 			continue
 		}
 		kept := *d.Current
-		kept.DependsOn = d.Earlier.DependsOn // Its own may name tasks that the earlier version lacks.
+		// The current dependencies may name tasks that the earlier version lacks.
+		kept.DependsOn = d.Earlier.DependsOn
 		j.Target.Tasks = slices.Clone(j.Target.Tasks)
 		j.Target.Tasks[slices.Index(j.Target.Tasks, d.Earlier)] = &kept
 		j.Target.Source = sourceWithTask(j.Target.Source, j.Current.Source, name)
@@ -279,8 +283,9 @@ func (j *RevertedJob) keepDatabases() {
 	}
 }
 
-// mayMix reports whether the tasks of two versions would run alike in one. That one gets the lesser rights, and without
-// api.CapHost, the name of a node's own image means a registry's.
+// mayMix reports whether tasks from two versions would run the same way if they were put into one version. The mixed
+// version gets the lesser rights of the two. Without api.CapHost, an image name that meant the node's own image would
+// then mean a registry's.
 func mayMix(a, b *api.Job) bool {
 	if a.Type != b.Type || a.Together != b.Together {
 		return false
@@ -290,11 +295,12 @@ func mayMix(a, b *api.Job) bool {
 }
 
 func union(a, b []string) []string {
-	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
+	all := slices.Concat(a, b)
+	return slices.Compact(slices.Sorted(slices.Values(all)))
 }
 
-// sourceWithTask returns the source of a version that has one task from another. No file says what such a version runs,
-// and running the earlier one would downgrade the task, so the result has no text.
+// sourceWithTask returns the source of a version that has one task from another version. The result has no text,
+// because no file describes such a version. Running the earlier file would downgrade the task.
 func sourceWithTask(own, other *api.Source, task string) *api.Source {
 	if own == nil || other == nil {
 		return nil

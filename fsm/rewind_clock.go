@@ -9,8 +9,8 @@ import (
 
 // RewindClock sets the state's time back after the servers' clocks were ahead. No other command moves it backward.
 //
-// It also moves the times that deadlines and schedules are counted from, or those would wait until the wrong time
-// comes round. Records of the past, such as the audit log, keep their times.
+// It also moves the times that deadlines and schedules are counted from. Otherwise, they would wait until the real time
+// reaches the wrong one. Records of the past, such as the audit log, keep their times.
 type RewindClock struct {
 	To int64 // Unix nanoseconds
 }
@@ -21,8 +21,10 @@ type rewind struct{ from, to int64 }
 // nanos corrects the time of a past event. Times that now lie in the future are squeezed into the next second. They
 // keep their order, because the scheduler asks which of two things happened first.
 func (r rewind) nanos(t int64) int64 {
-	const squeeze = 1_000_000 // tells apart the milliseconds of the last eleven days
-	return min(t, r.to+max(0, int64(time.Second)-(r.from-t)/squeeze))
+	// One millisecond becomes one nanosecond, so about eleven days fit into the second.
+	const squeeze = 1_000_000
+	squeezedAge := (r.from - t) / squeeze
+	return min(t, r.to+max(0, int64(time.Second)-squeezedAge))
 }
 
 // past is like nanos, but corrects times in place. It reports whether it changed any.
@@ -158,7 +160,7 @@ func (s *state) rewindNodes(r rewind) {
 func (s *state) rewindAddresses(r rewind) {
 	for _, row := range s.addresses.freed.Items() {
 		if row.FreedAt > r.to {
-			row.FreedAt = max(r.nanos(row.FreedAt), 1)
+			row.FreedAt = max(r.nanos(row.FreedAt), 1) // 0 would mean that the address is in use.
 			s.addresses.put(row)
 		}
 	}
@@ -167,13 +169,16 @@ func (s *state) rewindAddresses(r rewind) {
 // rewindImages lets the grace period of untagged images end.
 func (s *state) rewindImages(r rewind) {
 	for _, old := range s.images.Items() {
-		if i := *old; r.past(&i.PushedAt) {
+		i := *old
+		changed := r.past(&i.PushedAt)
+		if changed {
 			s.images.Set(&i)
 		}
 	}
 }
 
-// rewindAccess keeps the tokens, grants and keys from the wrong time from lasting longer than they were meant to.
+// rewindAccess corrects the tokens, grants and keys that were created while the clock was ahead. They would otherwise
+// last longer than intended.
 func (s *state) rewindAccess(r rewind) {
 	for _, t := range s.tokens.Items() {
 		r.period(&t.CreatedAt, &t.Expires)
@@ -187,7 +192,8 @@ func (s *state) rewindAccess(r rewind) {
 		s.putToken(t)
 	}
 	for _, g := range s.grants.Items() {
-		if r.period(&g.At, &g.Expires) {
+		changed := r.period(&g.At, &g.Expires)
+		if changed {
 			s.putGrant(g)
 		}
 	}

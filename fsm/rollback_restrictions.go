@@ -23,7 +23,8 @@ func (t *tables) keepRestrictions(j *RevertedJob, plan *RevertPlan) (lost string
 }
 
 // withRestrictionsOf returns the tasks of the stable version, with the restrictions of the failed version's routes.
-// Nobody has asked to lift those. If a route can't be kept and another one would get its visitors, lost is its pattern.
+// Nobody has asked to lift those restrictions. If a restricted route can't be kept, another route may get its visitors.
+// lost is then the pattern of the restricted route.
 func (t *tables) withRestrictionsOf(stable, failed *api.Job) (tasks []*api.Task, lost string) {
 	next := *stable
 	next.Tasks = slices.Clone(stable.Tasks)
@@ -49,7 +50,9 @@ func (t *tables) withRestrictionsOf(stable, failed *api.Job) (tasks []*api.Task,
 			if !added && r.Private() { // If only a rate limit is lost, revert anyway, or the site would stay down.
 				return nil, r.Pattern()
 			}
-			if new(api.RouteClaimSet).Add(next.RouteClaims()...) != nil {
+			var claims api.RouteClaimSet
+			conflict := claims.Add(next.RouteClaims()...)
+			if conflict != nil {
 				return nil, r.Pattern()
 			}
 		}

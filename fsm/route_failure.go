@@ -124,7 +124,7 @@ func anyDown(failures []api.RouteFailure) bool {
 	return slices.ContainsFunc(failures, func(f api.RouteFailure) bool { return f.Down })
 }
 
-// withRouteFailures corrects a status that the instances alone have led to.
+// withRouteFailures takes a status that is based on the instances alone, and makes it worse if routes fail.
 func withRouteFailures(status string, failures []api.RouteFailure) string {
 	looksFine := []string{api.JobRunning, api.JobStarting, api.JobUpdating, api.JobUpdatePaused, api.JobDegraded}
 	switch {

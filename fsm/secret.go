@@ -377,8 +377,9 @@ func (s *state) rolloutHalted(j *job) bool {
 	return before != nil && !api.SameExceptSecrets(j.current(), before.job)
 }
 
-// WithDataPasswords returns an earlier version of a job with the passwords that databases have today, and the names of
-// the secrets that this changes. A revert doesn't take their data back, whichever job they belong to.
+// WithDataPasswords returns an earlier version of a job, with the passwords that the databases have now. kept names the
+// secrets that this changes. A revert doesn't restore a database's data, so the old password would not work. The
+// database may belong to any job.
 func (t *tables) WithDataPasswords(earlier *api.Job) (_ *api.Job, kept []string) {
 	versions := earlier.SecretVersions()
 	for _, name := range slices.Sorted(maps.Keys(versions)) {

@@ -15,9 +15,14 @@ import (
 )
 
 const (
-	// Without stable_address, up to manySlots slots of a task get an address while the namespace has plenty, and up to
-	// fewSlots after that. Large tasks therefore can't take the addresses that a small replica set needs.
+	// Without stable_address, up to manySlots slots of a task get an address while the namespace has many left. After
+	// that, only fewSlots do. Large tasks therefore can't take the addresses that a small replica set needs.
 	manySlots, fewSlots = 100, 7
+
+	// A namespace gets addresses of each kind until it uses this percentage of its share.
+	requiredPercent  = 100
+	fewSlotsPercent  = 60
+	manySlotsPercent = 30
 	// maxAddresses bounds the table, however large the range is.
 	maxAddresses = 1 << 20
 	// addressRetention is how long a freed address is certain to stay in its namespace.
@@ -52,6 +57,7 @@ func newAddressTables() addressTables {
 			if a.Job != b.Job {
 				return a.Job < b.Job
 			}
+			// min(FreedAt, 1) is 0 for a live row and 1 for a freed one. The time itself is not part of the key.
 			return cmp.Or(cmp.Compare(min(a.FreedAt, 1), min(b.FreedAt, 1)), cmp.Compare(a.Task, b.Task),
 				cmp.Compare(a.Slot, b.Slot)) < 0
 		}),
@@ -152,7 +158,8 @@ func (t *tables) unusedAddresses() int {
 	return int(poolSize(t.network))/256*254 - t.addresses.byOffset.Len()
 }
 
-// addressShare returns how many rows a namespace may have: half of what the others have left. It never loses any.
+// addressShare returns how many rows a namespace may have: half of what the other namespaces have left. The result is
+// never less than the number of rows that it already has.
 func addressShare(u addressUsage, unused int) int {
 	return max(u.live+u.freed, (u.live+u.freed+unused)/2)
 }
@@ -211,7 +218,7 @@ func (t *tables) missingAddresses(j *api.Job) (n int) {
 }
 
 // updateAddresses frees the addresses that a job no longer needs, and assigns those that it must have. Either version
-// may be nil. Automatic reverts, scheduled runs and one-off jobs are never refused, so they can be left without.
+// may be nil. Automatic reverts, scheduled runs and one-off jobs are never refused, so they may get no address.
 func (s *state) updateAddresses(name string, old, j *api.Job) {
 	sameVersion := old != nil && j != nil && old.Version == j.Version
 	if sameVersion && slices.Equal(old.Tasks, j.Tasks) {
@@ -228,7 +235,7 @@ func (s *state) updateAddresses(name string, old, j *api.Job) {
 	}
 	for _, t := range j.Tasks {
 		required, _ := addressedSlots(j, t.Name)
-		s.assignAddresses(name, t.Name, required, 100)
+		s.assignAddresses(name, t.Name, required, requiredPercent)
 	}
 	s.addressed = append(s.addressed, name)
 }
@@ -239,8 +246,8 @@ func (s *state) assignOptionalAddresses() {
 		if j := s.currentJob(name); j != nil {
 			for _, t := range j.Tasks {
 				_, wanted := addressedSlots(j, t.Name)
-				s.assignAddresses(name, t.Name, min(wanted, fewSlots), 60)
-				s.assignAddresses(name, t.Name, wanted, 30)
+				s.assignAddresses(name, t.Name, min(wanted, fewSlots), fewSlotsPercent)
+				s.assignAddresses(name, t.Name, wanted, manySlotsPercent)
 			}
 		}
 	}
@@ -255,7 +262,7 @@ func (s *state) vacated(row addressRow, old, j *api.Job) addressRow {
 			return addressRow{ServiceTarget: renamed, Offset: row.Offset}
 		}
 	}
-	row.FreedAt = max(s.now, 1)
+	row.FreedAt = max(s.now, 1) // 0 would mean that the address is in use.
 	return row
 }
 
@@ -297,17 +304,23 @@ func (s *state) assignAddresses(job, task string, end, percent int) {
 	}
 }
 
-// unusedOffset derives an offset from the target, so that a job that a restored backup doesn't know gets its addresses
-// again. An odd step visits every offset, and differs by target so that nobody can build a long run of collisions.
+// unusedOffset derives an offset from the target's name. A job therefore gets the same addresses again after the
+// cluster is restored from an older backup.
+//
+// The step is odd, so the search visits every offset. It differs by target, so that nobody can build a long chain of
+// collisions.
 func (t *tables) unusedOffset(target ServiceTarget) uint32 {
 	hash := sha256.Sum256(fmt.Appendln(nil, t.clusterID, target.Job, target.Task, target.Slot))
-	size, step := poolSize(t.network), binary.BigEndian.Uint32(hash[4:])|1
-	for offset := binary.BigEndian.Uint32(hash[:]) % size; ; offset = (offset + step) % size {
+	size := poolSize(t.network)
+	step := binary.BigEndian.Uint32(hash[4:]) | 1
+	offset := binary.BigEndian.Uint32(hash[:]) % size
+	for {
 		_, used := t.addresses.byOffset.Get(addressRow{Offset: offset})
 		endsIn0Or255 := offset%256 == 0 || offset%256 == 255
 		if !used && !endsIn0Or255 {
 			return offset
 		}
+		offset = (offset + step) % size
 	}
 }
 

@@ -16,7 +16,8 @@ func (s *Snapshot) Index() uint64 { return s.index }
 // ClusterID returns the cluster ID, which is empty until the first log entry is applied.
 func (s *Snapshot) ClusterID() string { return s.clusterID }
 
-// Ancestry tells the cluster from others with the same ID.
+// Ancestry returns the times at which the cluster was restored. They distinguish it from other clusters with the same
+// ID.
 func (s *Snapshot) Ancestry() api.Ancestry { return s.ancestry }
 
 // Epoch returns the current epoch, which forms the upper half of every new ID. It increases each time an operator

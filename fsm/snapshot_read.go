@@ -79,9 +79,11 @@ func (src *snapshotReader) ReadByte() (byte, error) {
 // section reads the section with the given tag, invoking the callback once per row until every block is consumed. If
 // the callback is nil, the blocks are added to the digest without being decoded.
 func (src *snapshotReader) section(tag uint8, row func(*reader)) error {
-	if found, err := src.ReadByte(); err != nil {
+	found, err := src.ReadByte()
+	if err != nil {
 		return err
-	} else if found != tag {
+	}
+	if found != tag {
 		return fmt.Errorf("found section %d instead of section %d", found, tag)
 	}
 	for {
@@ -96,7 +98,8 @@ func (src *snapshotReader) section(tag uint8, row func(*reader)) error {
 		if row == nil {
 			continue
 		}
-		for r := newReader(block); len(r.B) > 0 || r.Err != nil; {
+		r := newReader(block)
+		for len(r.B) > 0 || r.Err != nil {
 			row(&r)
 			if r.Err != nil {
 				return fmt.Errorf("section %d: %w", tag, r.Err)
@@ -107,9 +110,11 @@ func (src *snapshotReader) section(tag uint8, row func(*reader)) error {
 
 // end verifies the digest and checks that there is no trailing data.
 func (src *snapshotReader) end() error {
-	if tag, err := src.ReadByte(); err != nil {
+	tag, err := src.ReadByte()
+	if err != nil {
 		return err
-	} else if tag != sectionEnd {
+	}
+	if tag != sectionEnd {
 		return fmt.Errorf("expected end of snapshot, found section %d", tag)
 	}
 	want := src.sum.Sum(nil)
@@ -120,7 +125,8 @@ func (src *snapshotReader) end() error {
 	if !bytes.Equal(got, want) {
 		return errors.New("digest mismatch")
 	}
-	switch _, err := src.from.ReadByte(); err {
+	_, err = src.from.ReadByte()
+	switch err {
 	case io.EOF:
 		return nil
 	case nil:

@@ -39,7 +39,8 @@ func (t storedTable) bytesOf(namespace api.Root) int64 {
 
 // add adds n, which may be negative, to a namespace's bytes.
 func (t storedTable) add(namespace api.Root, n int64) {
-	if row := (storedRow{namespace, t.bytesOf(namespace) + n}); row.bytes == 0 {
+	row := storedRow{namespace, t.bytesOf(namespace) + n}
+	if row.bytes == 0 {
 		t.Delete(row)
 	} else {
 		t.Set(row)
@@ -91,8 +92,8 @@ func (t *tables) checkStoredRun(parent *api.Job) error {
 	return t.checkStoredCopy(parent.Name, rowOverhead+parent.SpecSize())
 }
 
-// checkRoomForResults keeps a job's finished runs from filling its namespace, which could then not even submit the job
-// with a lower limit.
+// checkRoomForResults refuses a dispatch if the namespace is over 90% full and the job keeps many finished runs. In a
+// full namespace, the user could not even submit the job with a lower keep.
 func (t *tables) checkRoomForResults(parent *api.Job) error {
 	namespace := parent.RootNamespace()
 	used, limit := t.stored.bytesOf(namespace), t.storedLimit(namespace)

@@ -4,13 +4,13 @@ import (
 	"cube/api"
 )
 
-// Verdict is all that the log says about the guard: it has passed a command, and on which state. Apply runs none of the
-// guard's rules, so a build with other rules replays the entry alike. See Machine.Judge.
+// Verdict records in the log that the guard has passed a command, and on which state. Apply runs none of the guard's
+// rules, so a build with other rules replays the entry in the same way. See Machine.Judge.
 type Verdict struct {
 	// Data is set if the command concerns data. The verdict then holds until any other entry is applied. Otherwise,
 	// it holds until one is applied that concerns data.
 	Data bool `json:",omitempty"`
-	// Index is that of the last such entry when the guard looked.
+	// Index is the index of the last such entry at the time of the guard's check.
 	Index uint64 `json:",omitempty"`
 	// NoRevert has the jobs whose automatic revert would lose data, each with the name of that data.
 	NoRevert map[string]string `json:",omitempty"`

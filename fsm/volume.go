@@ -196,7 +196,8 @@ func (s *state) newVolume(node, name string, l api.VolumeLabel) api.Volume {
 	return api.Volume{ID: fmt.Sprintf("%.8x", id), Name: name, VolumeLabel: l, Found: true}
 }
 
-// stepVolume applies an event, and lets the bindings, the backups and the instances follow. It ignores the zero Volume.
+// stepVolume applies an event to a volume, and updates its bindings, backups and instances to match. It ignores the
+// zero Volume.
 func (s *state) stepVolume(old api.Volume, e volume.Event) api.Volume {
 	v := volume.Step(old, e)
 	if old.ID == "" || reflect.DeepEqual(old, v) {

@@ -169,12 +169,13 @@ func (c *ScheduleVolumeBackups) apply(s *state, _ string) Result {
 
 // Changes reports whether the command would change the volume's row.
 func (c *ScheduleVolumeBackups) Changes(v BackedUpVolume) bool {
-	return v.Writer != c.Writer || !slices.EqualFunc(v.Stores, c.Stores, func(s VolumeStore, to string) bool {
+	unchanged := func(s VolumeStore, to string) bool {
 		if !s.Stopped.IsZero() {
 			return s.To == to && c.Last
 		}
 		return s.To == to && s.Every == c.Every
-	})
+	}
+	return v.Writer != c.Writer || !slices.EqualFunc(v.Stores, c.Stores, unchanged)
 }
 
 func (s *VolumeStore) setInterval(every time.Duration, now time.Time) {
@@ -256,8 +257,9 @@ func (s *state) moveBackups(from, to VolumeCopy) {
 	}
 }
 
-// doubtBackups marks the results in a restored snapshot as outdated, and ends all repositories. The backups from before
-// the restore are then never deleted, and a test restore never writes to the repositories of the original cluster.
+// doubtBackups marks the results in a restored snapshot as outdated, and makes the next backups start new repositories.
+// The backups from before the restore are then never deleted, and a test restore never writes to the repositories of
+// the original cluster.
 func (s *state) doubtBackups() {
 	for _, v := range s.volumes.backups.Items() {
 		s.changeStores(v, func(store *VolumeStore) {

@@ -77,7 +77,8 @@ func (t *volumeTables) bindingsOfVolume(v *api.Volume) []slotBinding {
 
 // bindingsOnNode returns the bindings of the volume whose home is a node's directory.
 func (t *volumeTables) bindingsOnNode(node, name string) (all []api.VolumeBinding) {
-	for _, b := range t.bindingsOfVolume(new(t.homeAt(node, name))) {
+	v := t.homeAt(node, name)
+	for _, b := range t.bindingsOfVolume(&v) {
 		all = append(all, t.locate(b))
 	}
 	return all
@@ -108,7 +109,8 @@ func (t *tables) bindingsOfSlot(job *api.Job, task string, slot uint32) (homes [
 	for _, r := range job.BoundClaims(job.Task(task).ForSlot(slot)) {
 		b, ok := t.volumes.bindingOfSlot(job, task, slot, r.Source)
 		if !ok && r.Own() {
-			b, ok = new(t.OwnVolume(r.Source)).Locate(b)
+			v := t.OwnVolume(r.Source)
+			b, ok = v.Locate(b)
 		}
 		if ok {
 			homes = append(homes, b)
@@ -156,8 +158,9 @@ func (s *state) bind(job *api.Job, p *model.Placement) {
 		}
 		b, _ := v.Locate(api.VolumeBinding{Job: job.VolumeOwner(), Task: p.Task, Slot: p.Slot,
 			Borrowed: r.Kind == api.VolumeBorrowed && v.Owner != job.VolumeOwner(), Use: task.UseOf(r.Source)})
-		// The placement may be of a release step or an older version. If that version begins a new volume, nobody has
-		// consented to its loss yet.
+		// The placement may be for a release step or an older version, so prefer the use in the owner's current
+		// version. But an older version may start a volume that the current one doesn't use. It then keeps its own use,
+		// because nobody has consented to losing that volume.
 		owner := cmp.Or(s.currentJob(b.Job), job)
 		use := s.mountOf(owner, []api.VolumeBinding{b}).use()
 		switch {
@@ -216,7 +219,7 @@ func (s *state) followHome(v *api.Volume) {
 	}
 }
 
-// stopWithoutData stops any instances on the given node whose volume data is not on that node. It may be gone.
+// stopWithoutData stops any instances on the given node whose volume data is not on that node. The node may be gone.
 func (s *state) stopWithoutData(node string) {
 	n, ok := s.nodes.get(node)
 	if !ok {

@@ -17,7 +17,7 @@ func (t *tables) controls(node string) bool {
 
 func placeOf(n *api.Node) volume.Node { return volume.Node{ID: n.ID, Name: n.Name} }
 
-// noteCopies brings the volumes in line with a node's latest report. A node that is gone has no copies. restored is set
+// noteCopies updates the volumes to match a node's latest report. A node that is gone has no copies. restored is set
 // for the first report after a restore of the cluster.
 func (s *state) noteCopies(node string, restored bool) {
 	n := &api.Node{ID: node}
@@ -52,7 +52,8 @@ func (s *state) noteCopy(n *api.Node, found *api.NodeVolume, restored bool) api.
 	v := s.volumeOf(n, found)
 	v = s.stepVolume(v, volume.Seen{Node: placeOf(n), Record: found.CopyRecord, Restored: s.hold.Copies,
 		Trusted: s.Held() || (restored && !s.mayBeInUse(v.Home()))})
-	if home := v.Home(); home != nil && home.State == api.CopyCurrent { // A successor may have been emptied since.
+	// The event may have made another node's copy the home. That copy may have been emptied since, so check it.
+	if home := v.Home(); home != nil && home.State == api.CopyCurrent {
 		at, _ := s.nodes.get(home.NodeID)
 		held := at.node.Volume(v.Name)
 		emptied := held != nil && held.Emptied
@@ -70,7 +71,7 @@ func (s *state) noteCopy(n *api.Node, found *api.NodeVolume, restored bool) api.
 	return v
 }
 
-// mayBeInUse reports whether tasks may have used a home since the cluster was restored. It may be nil.
+// mayBeInUse reports whether tasks may have used a home since the cluster was restored. home may be nil.
 func (t *tables) mayBeInUse(home *api.Copy) bool {
 	if home == nil || home.State == api.CopyMissing {
 		return false
@@ -122,7 +123,8 @@ func (t *tables) incomingVolume(node, name string) api.Volume {
 }
 
 // noteRejoin gives a node the copies that its machine had under an earlier identity. isNew is set for its first
-// registration. A created volume may only turn up later, with its disk.
+// registration. A volume that Cube created is also checked in later registrations, because its disk may be mounted
+// late.
 func (s *state) noteRejoin(n *api.Node, isNew bool) {
 	for i := range n.Volumes {
 		found := &n.Volumes[i]
@@ -140,11 +142,13 @@ func (s *state) noteRejoin(n *api.Node, isNew bool) {
 	}
 }
 
-// takeCopy leaves alone what may be a clone with older data, because only a user can tell.
+// takeCopy gives n a copy that its machine had as another node. It skips a copy if n may be a different machine. Such a
+// clone could have older data, and only a user can tell.
 func (s *state) takeCopy(n *api.Node, found *api.NodeVolume, isNew bool) {
 	for _, v := range s.candidateVolumes(found) {
 		copies := v.Copies
-		if home := v.Home(); home != nil { // An even earlier identity of the machine may have a replaced copy.
+		// Try the home first, because an even earlier identity of the machine may have a replaced copy.
+		if home := v.Home(); home != nil {
 			copies = append([]api.Copy{*home}, copies...)
 		}
 		for _, c := range copies {
@@ -178,7 +182,7 @@ func sameDirectory(old, n *api.Node, found *api.NodeVolume) bool {
 	return had != nil && had.Path == found.Path && found.Continues(had.ID)
 }
 
-// forgetCopy takes a directory from the report of a machine's old identity, where it would look like a second copy.
+// forgetCopy removes a directory from the report of a machine's old identity, where it would look like a second copy.
 func (s *state) forgetCopy(node string, n *api.Node, found *api.NodeVolume) {
 	old, known := s.nodes.get(node)
 	if !known || !sameDirectory(old.node, n, found) {

@@ -39,7 +39,8 @@ func (t *tables) VolumeData(node, volume string) api.VolumeData {
 		b = t.mainBinding(bound)
 		d.NodeName = b.NodeName
 		d.Source = b.Label.Source
-		d.Unused = !slices.ContainsFunc(bound, func(b api.VolumeBinding) bool { return !b.Use.Unused })
+		inUse := func(b api.VolumeBinding) bool { return !b.Use.Unused }
+		d.Unused = !slices.ContainsFunc(bound, inUse)
 		d.Job, d.Instance = b.Job, b.Instance()
 		if seed := t.currentJob(b.Job).ForSlot(b.Label.Slot).SeedOf(volume); seed.HasContent() {
 			d.Seed = seed.Source
@@ -60,7 +61,8 @@ func (t *tables) VolumeData(node, volume string) api.VolumeData {
 	return d
 }
 
-// mainBinding returns the binding that a user thinks of for a volume: the owner's, and that of its writer.
+// mainBinding returns the binding to show to a user. It prefers the owner's task that writes to the volume, then any
+// binding of the owner, then the first binding.
 func (t *tables) mainBinding(bound []api.VolumeBinding) api.VolumeBinding {
 	owns := func(b api.VolumeBinding) bool { return b.Job == b.Label.Owner }
 	for _, b := range bound {

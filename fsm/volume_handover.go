@@ -51,7 +51,8 @@ func (t *tables) checkHandover(c *HandOverVolume, all []api.Volume) error {
 	if err := t.checkStopped(c, all); err != nil {
 		return err
 	}
-	if v := firstVolume(t.ownedAs(c.To, c.Source), func(v *api.Volume) bool { return v.Home() != nil }); v.ID != "" {
+	hasHome := func(v *api.Volume) bool { return v.Home() != nil }
+	if v := firstVolume(t.ownedAs(c.To, c.Source), hasHome); v.ID != "" {
 		home, verb := v.Home(), "delete"
 		reachable := home.State == api.CopyCurrent && t.controls(home.NodeID)
 		if !reachable || t.onHost(home.NodeID, v.Name) {

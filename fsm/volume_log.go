@@ -29,12 +29,12 @@ type LogBases struct {
 	Latest  bool      `json:",omitempty"` // the volume's latest backup is one of them
 }
 
-// StartedOver reports whether the volume has another database than its latest backup.
+// StartedOver reports whether the volume now holds a different database than its latest backup does.
 func (s VolumeStore) StartedOver() bool {
 	return s.System != 0 && s.Log.System != 0 && s.System != s.Log.System
 }
 
-// StartedOver reports whether that is so in any store.
+// StartedOver reports whether VolumeStore.StartedOver is true for any store.
 func (v BackedUpVolume) StartedOver() bool {
 	return slices.ContainsFunc(v.Stores, VolumeStore.StartedOver)
 }

@@ -15,8 +15,8 @@ type mount struct {
 	backedUp, continuous bool
 }
 
-// mountOf returns how j would use the copy that one task has the given bindings to. If that task is gone, it may
-// have been renamed, so any other counts that has no binding of its own.
+// mountOf returns how j would use a copy. bound has the bindings of one task to that copy. If j lacks that task, it may
+// have been renamed. Any other task then counts, unless it has a binding of its own.
 func (t *tables) mountOf(j *api.Job, bound []api.VolumeBinding) (m mount) {
 	j = j.ForSlot(bound[0].Label.Slot)
 	m.job = j
@@ -88,27 +88,29 @@ func (s *state) noteMounts(j *api.Job) {
 	s.wakeSharers(j.Name)
 }
 
-// wakeSharers is for a job that changes or ends. Others may wait for it to agree to share a volume.
+// wakeSharers wakes the blocked evaluations when a job with volumes changes or ends. Other jobs may be waiting to share
+// one of its volumes.
 func (s *state) wakeSharers(job string) {
 	if len(s.volumes.bindingsOfJob(job, "")) > 0 {
 		s.resourcesFreed()
 	}
 }
 
-// notePurge does for a job's per-node volumes what bindings do for the others.
+// notePurge records in a job's per-node volumes how the job last used them. Other volumes have bindings for that.
 func (s *state) notePurge(j *api.Job) {
 	if j == nil || j.Parent != "" {
 		return
 	}
 	for _, v := range s.Volumes() {
 		if v.Kind == api.VolumePerNode && v.Owner == j.Name {
-			s.stepVolume(v, volume.Purged{Use: s.mountOf(j, []api.VolumeBinding{{Volume: v.Name}}).use()})
+			m := s.mountOf(j, []api.VolumeBinding{{Volume: v.Name}})
+			s.stepVolume(v, volume.Purged{Use: m.use()})
 		}
 	}
 }
 
 // withBackupsOf returns the tasks of j, with the backup blocks that only the other version has for the same volumes.
-// A continuous one also takes the place of one that is not.
+// The other version's block also wins if it is continuous, and that of j is not.
 func withBackupsOf(j, other *api.Job) []*api.Task {
 	missing := map[string]*api.VolumeBackupPolicy{}
 	for _, r := range other.WrittenVolumes() {

@@ -34,7 +34,9 @@ func (c *RestoreVolume) apply(s *state, _ string) Result {
 		return refused(s.index, err)
 	}
 	s.beginMove(v, m)
-	if c.Backup.Off { // After a restore of the cluster, its lost nodes look ready for minutes.
+	// The user says that the old machine is off, so mark its node as down now. After a restore of the cluster, a lost
+	// node would look ready for minutes.
+	if c.Backup.Off {
 		s.nodesDown(&NodesDown{Nodes: []string{c.From}, Reason: reason.MachineOff.New()})
 	}
 	return s.done()
@@ -175,8 +177,8 @@ func (t *tables) mayTakeOver(m *api.VolumeMove, stage api.VolumeMoveStage) bool 
 	return m.Stage == api.MoveCopying && to.node.Volume(name) != nil
 }
 
-// restartBackups keeps the schedule of a restored volume, but not the results of the data that it had before. from is
-// the backup that it has got, or zero.
+// restartBackups keeps the schedule of a restored volume, but drops the results of its previous data. from is the
+// backup that the volume was restored from, or zero.
 func (s *state) restartBackups(v BackedUpVolume, restore string, from VolumeBackupResults) {
 	v = BackedUpVolume{VolumeCopy: v.VolumeCopy, Lineage: v.Lineage, Restore: restore, RestoredFrom: from.LastID,
 		Stores: v.Stores}

@@ -76,7 +76,8 @@ func (t *tables) accountedFor(node string) bool {
 	return t.controls(node) && !n.node.Restored
 }
 
-// unlockEnded is called when an allocation ends. One that is lost may well be running.
+// unlockEnded releases the locks of an allocation that has ended. A lost allocation may still be running, so it keeps
+// its locks until its node is accounted for.
 func (s *state) unlockEnded(id api.ID, phase api.Phase) {
 	s.unlock(func(l api.WriteLock) bool {
 		if l.Allocation != id {
@@ -86,7 +87,8 @@ func (s *state) unlockEnded(id api.ID, phase api.Phase) {
 	})
 }
 
-// unlockLeftovers is called when a node may have become ready, which means that its lost instances have stopped.
+// unlockLeftovers releases the locks of a node's ended allocations if the node is ready. A ready node has stopped its
+// lost instances.
 func (s *state) unlockLeftovers(node string) {
 	s.unlock(func(l api.WriteLock) bool {
 		a, known := s.allocations.get(l.Allocation)
@@ -102,7 +104,7 @@ func (t *tables) sharedMountsOf(a *allocation) []api.VolumeRequest {
 	return nil
 }
 
-// hasItsLocks is true for an allocation that needs none.
+// hasItsLocks reports whether an allocation still holds its locks, or needs none.
 func (t *tables) hasItsLocks(a *allocation) bool {
 	return len(t.taskOf(a).LockedDirectories()) == 0 ||
 		slices.ContainsFunc(t.writeLocks, func(l api.WriteLock) bool { return l.Allocation == a.id })
@@ -130,7 +132,8 @@ func (s *state) inheritLocks(n *api.Node) {
 	}
 }
 
-// lockAfterRestore covers the writers that were placed after the snapshot. Rebuilt servers have to suspect every node.
+// lockAfterRestore locks each writable shared directory for each node that has it. Any node may run a writer that was
+// placed after the snapshot.
 func (s *state) lockAfterRestore() {
 	for _, n := range s.nodes.rows.Items() {
 		for _, d := range n.node.SharedDirectories {
@@ -149,7 +152,9 @@ func (b *ReleaseWriteLocks) apply(s *state, _ string) Result {
 		if n.node.Status != api.NodeDown {
 			return refused(s.index, api.Errorf(api.CodeConflict, "node %s is not down", n.node.Name))
 		}
-		for _, a := range s.liveAllocations(n.handle) { // These tolerate a disconnect, and would go on after it.
+		// The allocations that are still live tolerate a disconnect. Mark the writers among them as lost, or they would
+		// resume without their locks.
+		for _, a := range s.liveAllocations(n.handle) {
 			if len(s.taskOf(&a).LockedDirectories()) > 0 {
 				j := s.jobs.get(s.names[a.job])
 				s.markLost(j, a, whyLost(n.node))

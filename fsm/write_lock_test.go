@@ -17,7 +17,8 @@ func (c *cluster) sharingNodes(ids ...string) {
 	}
 }
 
-// lockedCluster returns a cluster in which the job "next" waits for the lock of "db", which was lost with n1.
+// lockedCluster returns a cluster in which the job "db" holds a write lock, and its node n1 is down. The job "next"
+// needs the same lock.
 func lockedCluster(t failer) (*cluster, api.ID) {
 	c := newCluster(t)
 	c.sharingNodes("n1", "n2")
@@ -71,14 +72,23 @@ func TestRebuiltServersWaitForEveryNodeThatShares(t *testing.T) {
 }
 
 func TestOnlyARejoinEndsTheLockOfAnotherNode(t *testing.T) {
-	for installation, stays := range map[string]bool{"disk of n1": false, "a new disk": true, "": true} {
+	tests := []struct {
+		installation string
+		wantLocked   bool
+	}{
+		{installation: "disk of n1", wantLocked: false},
+		{installation: "a new disk", wantLocked: true},
+		{installation: "", wantLocked: true},
+	}
+	for _, test := range tests {
 		c, _ := lockedCluster(t)
 		n := testNode("n1")
 		n.ID = "n3"
 		n.SharedDirectories = []api.SharedDirectory{{Name: "nfs", Path: "/mnt/nfs"}}
-		n.Installation = installation
+		n.Installation = test.installation
 		c.ok(&RegisterNode{Node: n, Ready: true})
-		equal(t, "locked after a node with "+installation, c.try("next", 0, "n2") != "", stays)
+		locked := c.try("next", 0, "n2") != ""
+		equal(t, "locked after a node with "+test.installation, locked, test.wantLocked)
 	}
 }
 

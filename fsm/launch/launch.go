@@ -32,7 +32,8 @@ type Jobs struct {
 	Exists func(name string) bool     // Exists reports whether the job exists.
 	Job    func(name string) *api.Job // Job returns the current version of the job.
 	NoRoom error                      // NoRoom is set if the namespace can't store another run.
-	// Unplaced is the latest run, if no node can take it. More would pile up unnoticed, and then start all at once.
+	// Unplaced is the latest run, if no node can take it. Launches are then skipped. Otherwise, runs would pile up
+	// unnoticed, and then start all at once.
 	Unplaced string
 	// Released is the version that runs while the parent waits for a release step. If it is nil, nothing runs then.
 	Released *api.Job

@@ -43,7 +43,8 @@ func (r *row) has(state api.CopyState, id string) bool {
 	return slices.ContainsFunc(r.Copies, func(c api.Copy) bool { return c.State == state && c.ID == id })
 }
 
-// leaveHome makes the home a replaced copy. One without an ID could never be recognized again.
+// leaveHome marks the home as a replaced copy. It drops a home that has no ID, because that copy could never be
+// recognized again.
 func (r *row) leaveHome() {
 	home := r.Home()
 	if home == nil {
@@ -99,7 +100,8 @@ func (e Seen) apply(r *row) {
 		return
 	case r.Home() != nil || conflicting:
 		c.State = api.CopyConflicting
-	case r.Found && e.Record.Label.Kind == r.Kind: // The row may come from the trash, which has an earlier owner.
+	case r.Found && e.Record.Label.Kind == r.Kind:
+		// The row may have been created from a copy in the trash, which can have an earlier owner.
 		r.Owner = cmp.Or(e.Record.Label.Owner, r.Owner)
 	}
 	r.add(c)
@@ -129,7 +131,11 @@ func (e Seen) isReplaced(r *row) bool {
 
 // followSuccessors catches up on the switches that the servers have missed. The nodes may connect in any order.
 func (e Seen) followSuccessors(r *row) {
-	for home := r.Home(); home != nil && home.ID != ""; home = r.Home() {
+	for {
+		home := r.Home()
+		if home == nil || home.ID == "" {
+			return
+		}
 		i := slices.IndexFunc(r.Copies, func(c api.Copy) bool {
 			if c.State != api.CopyConflicting {
 				return false
@@ -151,8 +157,8 @@ func (e Seen) followSuccessors(r *row) {
 	}
 }
 
-// isLaterBranch reports whether two copies have replaced the snapshot's home, and c did so last. That happens if the
-// cluster was restored before, and went on without the other's machine.
+// isLaterBranch reports whether both copies have replaced the snapshot's home, and c did so last. That happens if the
+// cluster was restored before, and then ran without the machine that has the other copy.
 func (e Seen) isLaterBranch(c, other api.Copy) bool {
 	isFork := func(id string) bool { return slices.Contains(other.Replaces, id) && slices.Contains(e.Restored, id) }
 	return c.Chosen.After(other.Chosen) && !slices.Contains(other.Replaces, c.ID) &&

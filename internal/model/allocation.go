@@ -19,8 +19,8 @@ const (
 	FailureTimeout    // the instance ran longer than MaxRunDuration
 	FailureDisconnect // The client stopped the instance after being disconnected for StopOnClientAfter.
 	FailureImage      // The image or an artifact is missing, forbidden or invalid. The client keeps retrying.
-	// The container engine doesn't respond. Unlike the others, this failure is only reported while it lasts. An
-	// instance only fails with it if its node can't start it, and it should be placed on another one.
+	// The container engine doesn't respond. Unlike the others, this failure is only reported while it lasts. It only
+	// ends an instance that the node can't start, so that the instance is placed on another node.
 	FailureEngine
 	FailureImageRefused // The node has the image, but won't run it as the task asks. The client keeps retrying.
 )
@@ -101,7 +101,7 @@ type AllocationRow struct {
 	Disconnected      bool // the node is disconnected; Phase and Health are the last known values
 	LastResort        bool // it was serving when it was lost; see fsm.Snapshot.IsLastResort
 
-	TokenIndex  uint64 // of the entry that has last replaced its token (see api.TaskAPI), or 0
+	TokenIndex  uint64 // log index at which its token (see api.TaskAPI) was last replaced, or 0
 	Reloading   bool   // the instance is not yet known to be healthy after a reload
 	Phase       api.Phase
 	Health      api.HealthStatus

@@ -29,7 +29,8 @@ func DependencyDeadline(d api.Dependency, j *api.Job, deployment *Deployment) ti
 	return since.Add(d.Timeout)
 }
 
-// EndsWait reports whether nobody has to wait for an instance of the task on, although it doesn't meet d's condition.
+// EndsWait reports whether a dependent task can stop waiting for this instance, although the instance doesn't meet d's
+// condition. on is the instance's task.
 func (r *AllocationRow) EndsWait(d api.Dependency, on *api.Task) bool {
 	switch {
 	case r.Desired != api.DesiredRun:
@@ -48,8 +49,8 @@ func (r *AllocationRow) EndsWait(d api.Dependency, on *api.Task) bool {
 	return r.Live() && troubled
 }
 
-// DependentRestarts returns the renewals that api.Dependency.Restart asks for when next, which has its version number,
-// follows old. old may be nil.
+// DependentRestarts returns the renewals that api.Dependency.Restart asks for when next replaces old. next must already
+// have its version number. old may be nil.
 func DependentRestarts(old, next *api.Job) (renewals []api.Renewal) {
 	if old == nil || old.Stopped {
 		return nil

@@ -26,7 +26,7 @@ type TagQuery struct {
 	OnNode *LocalImageQuery `json:",omitempty"`
 }
 
-// RevealsEngine reports whether the answer can tell of an image that the engine has from anybody else.
+// RevealsEngine reports whether the answer can reveal an image that somebody else has put into the node's engine.
 func (q TagQuery) RevealsEngine() bool {
 	if q.Volumes != "" {
 		return !api.IsPinned(q.Image)
@@ -90,9 +90,12 @@ func (all *ImageCopies) Add(n *api.Node, c ImageCopy) *[2]NodeImage {
 	}
 	architecture, _ := n.Attribute("attr.cpu.arch")
 	key := [2]string{c.Image, architecture}
-	if first, seen := all.first[key]; !seen {
+	first, seen := all.first[key]
+	if !seen {
 		all.first[key] = NodeImage{n.Name, c}
-	} else if first.Content != c.Content {
+		return nil
+	}
+	if first.Content != c.Content {
 		return &[2]NodeImage{first, {n.Name, c}}
 	}
 	return nil

@@ -14,8 +14,8 @@ type Plan struct {
 // Empty reports whether the plan changes nothing except evaluations.
 func (p *Plan) Empty() bool {
 	for i := range p.Jobs {
-		if len(p.Jobs[i].Placements) > 0 || len(p.Jobs[i].Stops) > 0 || len(p.Jobs[i].InPlace) > 0 ||
-			len(p.Jobs[i].Preemptions) > 0 {
+		j := &p.Jobs[i]
+		if len(j.Placements) > 0 || len(j.Stops) > 0 || len(j.InPlace) > 0 || len(j.Preemptions) > 0 {
 			return false
 		}
 	}
@@ -99,12 +99,24 @@ func EvaluationUnrelatedTo(e *api.Evaluation, last *AllocationRow, version uint6
 // render.
 func EvaluationView(e *api.Evaluation, text IDText, render func(api.Reason) string) *api.EvaluationView {
 	return &api.EvaluationView{
-		ID: text.Format(
-			e.ID,
-		), Job: e.Job, Type: e.Type, Priority: e.Priority, Cause: e.Cause, Node: e.Node, By: e.By, Status: e.Status,
-		Message: render(e.Message), JobVersion: e.JobVersion, Placed: e.Placed, Stopped: e.Stopped,
-		Explanations: e.Explanations, WakeAt: e.WakeAt,
-		At: e.At, ModifiedAt: e.ModifiedAt, CreateIndex: e.CreateIndex, ModifyIndex: e.ModifyIndex,
+		ID:           text.Format(e.ID),
+		Job:          e.Job,
+		Type:         e.Type,
+		Priority:     e.Priority,
+		Cause:        e.Cause,
+		Node:         e.Node,
+		By:           e.By,
+		Status:       e.Status,
+		Message:      render(e.Message),
+		JobVersion:   e.JobVersion,
+		Placed:       e.Placed,
+		Stopped:      e.Stopped,
+		Explanations: e.Explanations,
+		WakeAt:       e.WakeAt,
+		At:           e.At,
+		ModifiedAt:   e.ModifiedAt,
+		CreateIndex:  e.CreateIndex,
+		ModifyIndex:  e.ModifyIndex,
 	}
 }
 

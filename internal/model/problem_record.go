@@ -9,7 +9,8 @@ import (
 // ProblemRecord is what a new leader must know about a problem. The problem itself is always derived from the facts.
 // Stored records are immutable.
 type ProblemRecord struct {
-	// Receiver is the webhook that has been told of the problem. A record without one only keeps the start.
+	// Receiver is the webhook that was notified of the problem. A record without a receiver only stores when the
+	// problem began.
 	Receiver string `json:",omitempty"`
 
 	// These are as in api.Problem.
@@ -24,7 +25,7 @@ type ProblemRecord struct {
 	// The rest describes the latest message to the receiver.
 	Summary  string       `json:",omitempty"` // quoted when the problem ends, as the facts are gone by then
 	Severity api.Severity `json:",omitempty"`
-	Told     []string     `json:",omitempty"` // the kinds, sites and consequences that are no news anymore; sorted
+	Told     []string     `json:",omitempty"` // the kinds, sites and consequences that were already reported; sorted
 	ToldAt   time.Time    `json:",omitzero"`
 	Ended    bool         `json:",omitempty"` // the record only remains to recognize flapping
 	Returns  int          `json:",omitempty"` // how often the problem has come back soon after it had ended

@@ -26,30 +26,39 @@ type RescheduleHistory struct {
 
 // NextReschedule returns the RescheduleTracker for a failed instance's replacement and the earliest time it can be
 // placed, in Unix nanoseconds. ok is false if no attempts remain.
-func NextReschedule(r api.Reschedule, p RescheduleHistory) (next RescheduleTracker, due int64, ok bool) {
-	next = p.Tracker
-	intervalOver := r.Interval > 0 && p.EndedAt-next.Since >= int64(r.Interval)
+func NextReschedule(policy api.Reschedule, history RescheduleHistory) (next RescheduleTracker, due int64, ok bool) {
+	next = history.Tracker
+	intervalOver := policy.Interval > 0 && history.EndedAt-next.Since >= int64(policy.Interval)
 	if next.Used == 0 || intervalOver {
-		next.Since, next.Used = p.EndedAt, 0
+		next.Since, next.Used = history.EndedAt, 0
 	}
-	if p.EndedAt-p.PlacedAt >= int64(max(r.MaxDelay, r.Delay)) {
+	ranLongEnough := history.EndedAt-history.PlacedAt >= int64(max(policy.MaxDelay, policy.Delay))
+	if ranLongEnough {
 		next.Streak = 0
 	}
-	if r.Attempts >= 0 && int64(next.Used) >= int64(r.Attempts) {
+	limited := policy.Attempts >= 0
+	if limited && int64(next.Used) >= int64(policy.Attempts) {
 		return RescheduleTracker{}, 0, false
 	}
-	delay := rescheduleDelay(r, next.Streak)
-	next.Used = min(next.Used, math.MaxUint32-1) + 1
-	next.Streak = min(next.Streak, math.MaxUint32-1) + 1
-	return next, p.EndedAt + int64(delay), true
+	delay := rescheduleDelay(policy, next.Streak)
+	if next.Used < math.MaxUint32 {
+		next.Used++
+	}
+	if next.Streak < math.MaxUint32 {
+		next.Streak++
+	}
+	return next, history.EndedAt + int64(delay), true
 }
 
 // rescheduleDelay returns the backoff after n consecutive replacements.
-func rescheduleDelay(r api.Reschedule, n uint32) time.Duration {
-	ceiling := max(r.Delay, r.MaxDelay)
-	before, d := time.Duration(0), r.Delay
-	for ; n > 0 && 0 < d && d < ceiling; n-- {
-		switch r.DelayFunction {
+func rescheduleDelay(policy api.Reschedule, n uint32) time.Duration {
+	ceiling := max(policy.Delay, policy.MaxDelay)
+	before, d := time.Duration(0), policy.Delay
+	for range n {
+		if d <= 0 || d >= ceiling {
+			break
+		}
+		switch policy.DelayFunction {
 		case api.DelayExponential:
 			d *= 2
 		case api.DelayFibonacci:

@@ -59,8 +59,9 @@ func (s *AllocationStatus) Sanitize() {
 	s.Health = HealthOf(s.Phase, s.Health)
 	s.Routing = RoutingOf(s.Phase, s.Routing)
 	limitAmounts(maxNodeMillis, &s.StartedAt, &s.FinishedAt)
-	s.Message = reason.Limit(reason.Sanitize(reason.Limit(s.Message, api.MaxStatusMessage), sanitizeRune),
-		api.MaxStatusMessage)
+	message := reason.Limit(s.Message, api.MaxStatusMessage)
+	message = reason.Sanitize(message, sanitizeRune)
+	s.Message = reason.Limit(message, api.MaxStatusMessage) // Sanitizing can make the message longer.
 }
 
 // SanitizeNode repairs the description that a node has sent of itself.
@@ -84,7 +85,8 @@ func SanitizeNode(n *api.Node) {
 }
 
 // Sanitize repairs the texts, times and quantities in a message that was decoded from a node's JSON. It finds them by
-// reflection, so that a new field can't be forgotten. Loads and statuses are too frequent for that.
+// reflection, so that a new field can't be forgotten. Loads and statuses are too frequent for reflection, so they have
+// their own functions.
 func Sanitize[T any](message *T) { sanitizeValue(reflect.ValueOf(message)) }
 
 func sanitizeValue(v reflect.Value) {
@@ -105,7 +107,8 @@ func sanitizeValue(v reflect.Value) {
 		sanitizeStruct(v)
 	case reflect.String:
 		if v.Type() == reflect.TypeFor[api.Reason]() {
-			v.SetString(string(reason.Sanitize(api.Reason(v.String()), sanitizeRune)))
+			clean := reason.Sanitize(api.Reason(v.String()), sanitizeRune)
+			v.SetString(string(clean))
 		} else {
 			v.SetString(SanitizeText(v.String()))
 		}

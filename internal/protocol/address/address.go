@@ -24,7 +24,8 @@ func WithHost(hostPort, host string) string {
 	return net.JoinHostPort(host, port)
 }
 
-// Both returns a port at the external address, if there is one, and then at the own address, which is "host:port".
+// Both returns the host:port pairs at which to reach a machine: first at its external address, if it has one, and then
+// at its own. own is "host:port", and both pairs have that port.
 func Both(own, external string) []string {
 	return slices.Compact([]string{WithHost(own, external), own})
 }
@@ -32,7 +33,8 @@ func Both(own, external string) []string {
 // IsPrivate reports whether an address belongs to a LAN, a VPN or a provider's NAT. Unlike api.IsPrivate, it leaves
 // out the ranges that stand for the internet in examples and tests.
 func IsPrivate(a netip.Addr) bool {
-	return a.IsPrivate() || netip.PrefixFrom(netip.AddrFrom4([4]byte{100, 64}), 10).Contains(a)
+	carrierNAT := netip.PrefixFrom(netip.AddrFrom4([4]byte{100, 64}), 10) // 100.64.0.0/10; see RFC 6598
+	return a.IsPrivate() || carrierNAT.Contains(a)
 }
 
 // IsPublic reports whether an address can be reached from the internet.

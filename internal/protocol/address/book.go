@@ -3,7 +3,7 @@
 // The machine's own address is on one of its interfaces, and stays for as long as the machine has it. If that address
 // is private, the machine can also have an external address, at which other networks reach it. That may be on a second
 // interface, or be translated by the provider. The agent learns it from the cluster's servers, and from nobody else.
-// It is used next to the own address, so nothing has to restart, and neighbors keep the way that works for them.
+// It is used in addition to the own address, so nothing has to restart, and neighbors keep using the own address.
 package address
 
 import (
@@ -25,17 +25,20 @@ const recordFile = "addresses.json"
 type Record struct {
 	Own      netip.Addr
 	External netip.Addr `json:",omitzero"`
-	// Reached is set once another server has connected to External. Until then, it may only be good for the way out.
+	// Reached is set once another server has connected to External. Until then, External may only work for outgoing
+	// connections.
 	Reached bool       `json:",omitempty"`
 	Source  netip.Addr `json:",omitzero"` // where servers in other networks see this machine's connections come from
-	// Former is the external address that was last reached, while the new one hasn't been. Only the way out may have
-	// changed, so the machine answers at both, and keeps the one that another server reaches first.
+	// Former is the previous external address, until the new one has been reached. Only the address of outgoing
+	// connections may have changed. The machine therefore answers at both, and keeps the one that another server
+	// reaches first.
 	Former netip.Addr `json:",omitzero"`
 }
 
 // Load reads the record in a directory. A missing or damaged record is empty, since all of it can be learned again.
 func Load(dir string) (r Record) {
-	if data, _ := os.ReadFile(filepath.Join(dir, recordFile)); json.Unmarshal(data, &r) != nil {
+	data, _ := os.ReadFile(filepath.Join(dir, recordFile))
+	if err := json.Unmarshal(data, &r); err != nil {
 		return Record{}
 	}
 	return r
@@ -115,8 +118,8 @@ func (b *Book) ReachedAt(at netip.Addr) {
 	})
 }
 
-// SeenAt records where servers see this machine's connections come from. Those can leave by another address than the
-// one that lets connections in, so an external address that was learned otherwise stays.
+// SeenAt records the addresses that servers see this machine's connections come from. Outgoing connections can use
+// another address than incoming ones. So SeenAt keeps an external address that was learned in another way.
 func (b *Book) SeenAt(sources []netip.Addr) {
 	b.update(func(r *Record) {
 		sources = slices.DeleteFunc(slices.Clone(sources), func(a netip.Addr) bool { return !r.accepts(a) })
@@ -126,7 +129,8 @@ func (b *Book) SeenAt(sources []netip.Addr) {
 		if len(sources) == 0 || slices.Contains(sources, r.Source) {
 			return
 		}
-		if cmp.Or(r.External, r.Source) == r.Source {
+		followsSource := cmp.Or(r.External, r.Source) == r.Source // External is unset, or equals Source.
+		if followsSource {
 			if r.Reached {
 				r.Former = r.External
 			}
@@ -137,8 +141,8 @@ func (b *Book) SeenAt(sources []netip.Addr) {
 	})
 }
 
-// AnnounceSource announces the source address again, for a server that the others no longer seem to reach. If the
-// external address still works, it returns with the next connection to it.
+// AnnounceSource makes the source address the external one, for a server that the others no longer seem to reach. If
+// the old external address still works, the next connection to it restores it.
 func (b *Book) AnnounceSource() {
 	b.update(func(r *Record) {
 		if r.Reached && r.Source != r.External && r.accepts(r.Source) {

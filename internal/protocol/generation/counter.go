@@ -1,8 +1,9 @@
 // Package generation tells a machine from a copy of its disk, which has the same keys.
 //
-// Each member counts up a number on its disk, and reports it to the servers with its address. It writes first, so its
-// disk is never behind what a server has heard, not even after a power cut. A snapshot keeps the number that it was
-// made with. So a machine at another address with a lower number is a copy. See DESIGN.md in package identity.
+// Each member increments a number on its disk, and reports the number and its address to the servers. It writes the
+// number before it reports it. Its disk is therefore never behind the servers, not even after a power cut. A snapshot
+// of the disk keeps the number that it was made with. So a machine at another address with a lower number is a copy.
+// See DESIGN.md in package identity.
 package generation
 
 import (
@@ -21,7 +22,8 @@ import (
 )
 
 const (
-	// Interval is how long a generation lasts in a small cluster. A younger copy only shows while the original runs.
+	// Interval is how long a generation lasts in a small cluster. A copy that was made within the current generation
+	// can only be detected while the original runs.
 	Interval = 5 * time.Second
 
 	counterFile = "generation.json"
@@ -30,10 +32,10 @@ const (
 	// UnconfirmedFile exists while an agent waits for a server to confirm its new address.
 	UnconfirmedFile = "unconfirmed"
 
-	// moveStep puts a machine that has moved ahead of the disk that it may have left behind. That disk can hold one
-	// generation that no server has heard of.
+	// moveStep is added when a machine changes its address, so that it is ahead of any old disk that it has left
+	// behind. It is 2 because that disk can hold one generation that no server knows.
 	moveStep = 2
-	// takeOverStep is more than an original can count in centuries.
+	// takeOverStep is added when a copy takes over. The original would need centuries to catch up.
 	takeOverStep = 1 << 32
 )
 
@@ -63,7 +65,8 @@ type Saved struct {
 
 // Load reads a directory's file. A missing or damaged one is empty, and the servers' next answer repairs it.
 func Load(dir string) (s Saved) {
-	if data, _ := os.ReadFile(filepath.Join(dir, counterFile)); json.Unmarshal(data, &s) != nil {
+	data, _ := os.ReadFile(filepath.Join(dir, counterFile))
+	if err := json.Unmarshal(data, &s); err != nil {
 		return Saved{}
 	}
 	return s
@@ -77,8 +80,8 @@ func RequestTakeOver(dir string) error {
 // Counter is one member's generation. Claim and Note are safe for concurrent use, and never wait for the disk. All
 // other methods belong to one goroutine.
 type Counter struct {
-	// Due is notified by a refusal, and by the first answer that records the member. Both should reach the disk at
-	// once, the second so that a snapshot from before a restart is older.
+	// Due is notified when the counter should be written at once: after a refusal, and after the first answer that
+	// records the member. The second write makes the disk newer than any snapshot from before the restart.
 	Due signal.Broadcast
 
 	dir     string
@@ -101,7 +104,8 @@ func Open(dir, key string, m Machine, noSync bool) *Counter {
 		saved = Saved{Key: key}
 	}
 	c := &Counter{dir: dir, machine: m, noSync: noSync, saved: saved, original: saved.Original}
-	if c.original != nil && c.original.Address == m.Address { // The machine's own address had only come up late.
+	if c.original != nil && c.original.Address == m.Address {
+		// This machine is the original after all. Its usual address only came up late.
 		c.original = nil
 	}
 	return c
@@ -114,7 +118,7 @@ func (c *Counter) Claim() Record {
 	return Record{Address: c.machine.Address, Generation: c.saved.Generation}
 }
 
-// Note takes a server's answer to a claim. It counts from the next Save or Advance.
+// Note records a server's answer to a claim. The next Save or Advance writes the result to disk.
 func (c *Counter) Note(a Answer) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -153,7 +157,7 @@ func (c *Counter) OnOtherHardware() bool {
 	return known && c.saved.Hardware != c.machine.Hardware
 }
 
-// Save writes the address and the servers' refusal, if those are news to the disk.
+// Save writes the address and the servers' refusal, unless the disk already has them.
 func (c *Counter) Save() error {
 	original := c.Original()
 	if c.saved.Address == c.machine.Address && sameMachine(c.saved.Original, original) {
@@ -172,8 +176,8 @@ func sameMachine(a, b *Record) bool {
 	return a.Address == b.Address
 }
 
-// Advance starts the next generation, once a server has recorded the current one. So a machine that is cut off can't
-// overtake one that is not.
+// Advance starts the next generation, but only if a server has recorded the current one. A disconnected machine
+// therefore can't overtake a connected one.
 func (c *Counter) Advance() error {
 	c.mu.Lock()
 	heard, next := c.heard, max(c.saved.Generation, c.floor)+1
@@ -220,14 +224,17 @@ func (c *Counter) TakeOver() error {
 	return nil
 }
 
-// write only changes the claim once the disk has it.
+// write saves a generation. Claim only returns it once it is on disk.
 func (c *Counter) write(generation uint64, original *Record) error {
 	next := Saved{Key: c.saved.Key, Record: Record{Address: c.machine.Address, Generation: generation},
 		Hardware: c.machine.Hardware, Original: original}
 	path := filepath.Join(c.dir, counterFile)
-	// A full disk must not stop the count, or a snapshot of it would be as new as the machine.
-	if err := writeJSON(path, next, c.noSync); err != nil && overwriteJSON(path, next) != nil {
-		return err
+	// If the disk is full, overwrite the file in place. If the count stopped, a snapshot of the disk would look as new
+	// as the machine.
+	if err := writeJSON(path, next, c.noSync); err != nil {
+		if overwriteErr := overwriteJSON(path, next); overwriteErr != nil {
+			return err
+		}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -249,7 +256,8 @@ func writeJSON(path string, v any, noSync bool) error {
 	})
 }
 
-// overwriteJSON needs no free block. It writes a single sector, which a disk does entirely or not at all.
+// overwriteJSON writes a file in place, so it needs no free space. It writes a single sector, which a disk writes
+// either completely or not at all.
 func overwriteJSON(path string, v any) error {
 	const sector = 512
 	data, err := json.Marshal(v)

@@ -28,10 +28,10 @@ type Status string
 const (
 	Recorded    Status = "recorded"     // the answer to a check-in that is not refused
 	NoObjection Status = "no-objection" // the answer to a query that is not refused
-	// Leaderless is like NoObjection, from a server that may have missed news.
+	// Leaderless is like NoObjection, from a server whose table may be out of date.
 	Leaderless Status = "leaderless"
-	// Undecided means that the member may still be running elsewhere. Soon that one is gone, or it reports a newer
-	// generation.
+	// Undecided means that the member may still be running on another machine. That machine will soon either be gone or
+	// report a newer generation.
 	Undecided Status = "undecided"
 	Copy      Status = "copy"
 )
@@ -71,8 +71,8 @@ type Query struct {
 	Waiting bool `json:",omitempty"` // the sender knows that it is a copy, and waits for a person
 }
 
-// VerifyServer checks that the peer is a server of the member's cluster. It accepts expired certificates, because
-// servers that have all been off for long can only renew theirs once they have found each other.
+// VerifyServer checks that the peer is a server of the member's cluster. It accepts expired certificates. If all
+// servers have been off for a long time, they must find each other before they can renew their certificates.
 func VerifyServer(c *identity.Credentials, p identity.Peer) error {
 	if p.RootPin() == "" {
 		return errors.New("the server has no certificate yet")
@@ -99,10 +99,11 @@ func (q Query) Ask(ctx context.Context, raw net.Conn, c *identity.Credentials) (
 func Serve(ctx context.Context, conn *identity.Conn, answer func(Query) Answer) {
 	defer limit(ctx, conn)()
 	var q Query
-	if json.NewDecoder(io.LimitReader(conn, MaxClaim)).Decode(&q) == nil {
-		q.Claim.Address = q.Claim.Address.WithZone("")
-		_ = json.NewEncoder(conn).Encode(answer(q)) // The machine asks again if this fails.
+	if err := json.NewDecoder(io.LimitReader(conn, MaxClaim)).Decode(&q); err != nil {
+		return
 	}
+	q.Claim.Address = q.Claim.Address.WithZone("")
+	_ = json.NewEncoder(conn).Encode(answer(q)) // The machine asks again if this fails.
 }
 
 // limit closes the connection after exchangeTimeout, when ctx is done, or when the result is called.

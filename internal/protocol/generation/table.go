@@ -31,13 +31,16 @@ type Table struct {
 // noSync.
 func OpenTable(dir string, noSync bool) *Table {
 	t := &Table{path: filepath.Join(dir, tableFile), noSync: noSync}
-	if data, _ := os.ReadFile(t.path); json.Unmarshal(data, &t.records) != nil || t.records == nil {
+	data, _ := os.ReadFile(t.path)
+	err := json.Unmarshal(data, &t.records)
+	if err != nil || t.records == nil {
 		t.records = map[string]Record{}
 	}
 	return t
 }
 
-// judge is the one rule: the recorded address is always right, and any other must not be older.
+// judge decides whether a claim comes from a copy. It does if it has another address than the record, and a lower
+// generation.
 func judge(known, claim Record) Answer {
 	if known.Address != claim.Address && claim.Generation < known.Generation {
 		return Answer{Status: Copy, Known: known}
@@ -56,15 +59,17 @@ func (t *Table) CheckIn(key string, claim Record) Answer {
 	if answer := judge(known, claim); answer.Status == Copy {
 		return answer
 	}
-	// A disk that was rolled back in place catches up, or the copies made since would be newer.
+	// Never lower the generation. A disk that was rolled back in place must catch up, or the copies that were made
+	// before the rollback would look newer.
 	next := Record{Address: claim.Address.WithZone(""), Generation: max(claim.Generation, known.Generation)}
-	next.Generation = min(next.Generation, known.Generation+2*takeOverStep) // A liar must not use up all numbers.
+	// Limit the increase, so that a hostile member can't use up all numbers.
+	next.Generation = min(next.Generation, known.Generation+2*takeOverStep)
 	t.records[key] = next
 	t.changed = t.changed || next != known
 	return Answer{Status: Recorded, Known: next, Next: max(Interval, time.Duration(len(t.records))*memberShare)}
 }
 
-// Merge takes the records that another server has newer.
+// Merge copies those of another server's records that are newer than this table's.
 func (t *Table) Merge(records map[string]Record) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

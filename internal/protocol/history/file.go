@@ -42,9 +42,10 @@ func (f *File) Load() {
 	}
 	defer file.Close()
 	saved := Store{series: map[rpc.SeriesKey]*points{}}
-	for in := json.NewDecoder(file); ; {
+	in := json.NewDecoder(file)
+	for {
 		var l line
-		if in.Decode(&l) != nil {
+		if err := in.Decode(&l); err != nil {
 			break
 		}
 		if l.Points != nil {

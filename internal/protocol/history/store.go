@@ -88,11 +88,14 @@ func (all *points) add(p rpc.Point) {
 	}
 }
 
-// expire also drops points from the future, which a clock leaves behind when it is set back.
+// expire drops the points that are too old. It also drops points from the future, which remain after the clock is set
+// back.
 func (s *Store) expire(now int64) {
 	for key, all := range s.series {
 		for i, t := range tiers {
-			all[i] = all[i][search(all[i], now-seconds(t.length)):search(all[i], now+1)]
+			first := search(all[i], now-seconds(t.length))
+			end := search(all[i], now+1)
+			all[i] = all[i][first:end]
 		}
 		if len(all[len(tiers)-1]) == 0 {
 			delete(s.series, key)

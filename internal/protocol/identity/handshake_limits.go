@@ -12,7 +12,8 @@ import (
 const (
 	// maxCertificateBytes limits what a peer sends after its hello. The chain after ten rotations takes less than half.
 	maxCertificateBytes = 16 << 10
-	// certificateExpansion is what a byte of a certificate can cost: two of them make a parsed URL.
+	// certificateExpansion is how many bytes of memory one byte of a certificate can cost. In the worst case, two bytes
+	// are parsed into a URL struct.
 	certificateExpansion = 80
 )
 
@@ -44,8 +45,9 @@ func (a *Acceptor) Accept(ctx context.Context, conn net.Conn) (*Conn, error) {
 	defer limited.unthrottle()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	notANode := time.AfterFunc(handshakeTimeout, cancel)
-	defer notANode.Stop()
+	// Nodes get the longer nodeHandshakeTimeout, so the timer is stopped once the peer asks for ProtocolClient.
+	shortTimeout := time.AfterFunc(handshakeTimeout, cancel)
+	defer shortTimeout.Stop()
 	config := baseTLS("")
 	config.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		offered := hello.SupportedProtos
@@ -55,7 +57,7 @@ func (a *Acceptor) Accept(ctx context.Context, conn net.Conn) (*Conn, error) {
 		for _, protocol := range offered {
 			if config := a.configs[protocol]; config != nil {
 				if protocol == ProtocolClient {
-					notANode.Stop()
+					shortTimeout.Stop()
 				}
 				if charged, ok := conn.(interface{ Expand(int64) }); ok && protocol != ProtocolHTTP {
 					charged.Expand(certificateExpansion) // see budget.Conn

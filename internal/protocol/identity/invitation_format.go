@@ -33,8 +33,8 @@ func NewInvitation(pin string) Invitation {
 func ParseInvitation(text string) (Invitation, error) {
 	text, reusable := strings.CutSuffix(strings.TrimSpace(text), reusableSuffix)
 	parts := strings.Split(text, "-")
-	if len(parts) != 3 || parts[0] != invitationPrefix || !encodes(parts[1], hashBytes) ||
-		!encodes(parts[2], secretBytes) {
+	hasForm := len(parts) == 3 && parts[0] == invitationPrefix
+	if !hasForm || !encodes(parts[1], hashBytes) || !encodes(parts[2], secretBytes) {
 		return Invitation{}, errors.New("invalid invitation: copy the entire string, starting with " + invitationPrefix)
 	}
 	return Invitation{Pin: parts[1], Secret: parts[2], Reusable: reusable}, nil

@@ -83,7 +83,8 @@ func (e *EnteredCode) Match(a *model.Applicant) (receipt []byte, ok bool) {
 		return nil, false
 	}
 	receipt = e.mask(a.PublicKey, a.Ticket)
-	if !hmac.Equal([]byte(codeFor(e.pin, a.Role, a.PublicKey, receipt)), []byte(e.code)) {
+	code := codeFor(e.pin, a.Role, a.PublicKey, receipt)
+	if !hmac.Equal([]byte(code), []byte(e.code)) {
 		return nil, false
 	}
 	return receipt, true

@@ -16,6 +16,8 @@ import (
 // secret scanners find leaked tokens.
 const tokenPattern = `cube_[0-9a-z]{26}_[0-9a-z]{60}`
 
+const checksumLength = 8 // in hexadecimal digits
+
 var tokenRegexp = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(tokenPattern) })
 
 // NewToken returns a random API token. The token includes the root CA's pin, so a client needs nothing else to verify a
@@ -36,7 +38,8 @@ func TokenSecret(token string) (secret [32]byte, ok bool) {
 	if _, err := TokenPin(token); err != nil {
 		return secret, false
 	}
-	raw, err := textEncoding.DecodeString(token[strings.LastIndexByte(token, '_')+1 : len(token)-8])
+	start := strings.LastIndexByte(token, '_') + 1
+	raw, err := textEncoding.DecodeString(token[start : len(token)-checksumLength])
 	copy(secret[:], raw)
 	return secret, err == nil
 }
@@ -48,7 +51,7 @@ func withChecksum(text string) string {
 // TokenPin returns the root CA pin in a token. The error does not include the token.
 func TokenPin(token string) (string, error) {
 	wellFormed := token != "" && tokenRegexp().FindString(token) == token
-	if !wellFormed || withChecksum(token[:len(token)-8]) != token {
+	if !wellFormed || withChecksum(token[:len(token)-checksumLength]) != token {
 		return "", errors.New("invalid token: copy the entire token, starting with cube_")
 	}
 	return strings.Split(token, "_")[1], nil

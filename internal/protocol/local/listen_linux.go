@@ -33,7 +33,7 @@ func Listen(addr string) (net.Listener, error) {
 		socket.Close()
 		return nil, err
 	}
-	if os.Symlink(filepath.Base(path), alias) != nil {
+	if err := os.Symlink(filepath.Base(path), alias); err != nil {
 		return socket, nil // An agent in another network namespace already owns the alias.
 	}
 	return &aliasedListener{Listener: socket, alias: alias}, nil

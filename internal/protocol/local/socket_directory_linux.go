@@ -31,7 +31,8 @@ func Dir() (string, error) {
 	}
 	// Any user can claim a name in /tmp. Try alternatives in a fixed order, so that all of a user's agents choose the
 	// same directory.
-	for dir, n := userDir(), 1; ; n++ {
+	dir := userDir()
+	for n := 1; ; n++ {
 		if err := prepareDir(dir); err == nil || !belongsToOtherUser(dir) {
 			return dir, err
 		}

@@ -10,7 +10,7 @@ import (
 )
 
 // CallFunc is the signature of an RPC between agents. It is implemented by sessions on the client side and by
-// NewRPCHandler on the server side.
+// NewHandler on the server side.
 type CallFunc = func(ctx context.Context, method string, body []byte) ([]byte, error)
 
 // method describes an RPC: its name and how its request and response are encoded.

@@ -5,8 +5,9 @@ import (
 	"crypto/sha256"
 )
 
-// PasswordVerifier lets an edge check a route's password without knowing it. The hash is a fast one, because strangers
-// decide how often it runs. So it is guarded like a private key, and only travels in a CertificateSet.
+// PasswordVerifier lets an edge check a route's password without knowing it. The hash is a fast one, because any
+// visitor can make the edge compute it. A fast hash is easy to attack, so the verifier is protected like a private key.
+// It only travels in a CertificateSet.
 type PasswordVerifier struct{ Salt, Hash []byte }
 
 // NewPasswordVerifier returns the verifier for a password.

@@ -31,8 +31,10 @@ func (r *RefusalReport) sanitize() error {
 			MaxReportRefusals)
 	}
 	r.Refusals = slices.DeleteFunc(r.Refusals, func(f model.Refusal) bool {
-		return !f.Valid() || f.Count == 0 || f.Age < 0 || api.CheckQualifiedName(f.Caller.Job) != nil ||
-			api.CheckName(f.Caller.Task) != nil
+		if !f.Valid() || f.Count == 0 || f.Age < 0 {
+			return true
+		}
+		return api.CheckQualifiedName(f.Caller.Job) != nil || api.CheckName(f.Caller.Task) != nil
 	})
 	return nil
 }

@@ -52,7 +52,8 @@ func (l PeerList) Append(p TunnelPeer) PeerList {
 
 // ApplyTo adds, replaces and removes the list's peers in a map by private address.
 func (l PeerList) ApplyTo(peers map[netip.Addr]TunnelPeer) error {
-	for r := (wire.Reader{B: l}); len(r.B) > 0; {
+	r := wire.Reader{B: l}
+	for len(r.B) > 0 {
 		var p TunnelPeer
 		p.Address, _ = netip.AddrFromSlice(r.Bytes())
 		copy(p.Key[:], r.Bytes())

@@ -19,9 +19,9 @@ import (
 	"cube/internal/lib/httpio"
 )
 
-// A call that lends a repository upgrades its stream, and the two sides swap roles: the node sends HTTP/2 requests, and
-// the leader answers them. Followers relay the stream like any other. The session's window for one stream limits how
-// much of the data can be ahead of a heartbeat.
+// During a backup or a restore, the node uses a repository that the leader serves. The call upgrades its stream, and
+// the two sides swap roles: the node sends HTTP/2 requests, and the leader answers them. Followers relay the stream
+// like any other. The session's window for one stream limits how much data can be queued ahead of a heartbeat.
 const (
 	pathBackUp  = "/v1/worker/volume-backup"
 	pathRestore = "/v1/worker/volume-restore"
@@ -33,7 +33,7 @@ const (
 	maxRepositoryRequests = 16
 )
 
-// backupReport is a node's progress or, without that, the outcome of the call.
+// backupReport is a node's progress. If Progress is nil, it is the outcome of the call.
 type backupReport struct {
 	Progress *api.VolumeBackupProgress `json:",omitempty"`
 	Result   *BackupResult             `json:",omitempty"`
@@ -222,11 +222,15 @@ func proxyTo(leader http.RoundTripper) http.Handler {
 
 // sendReport ignores errors, because the leader fails a call that ends without an outcome.
 func sendReport(ctx context.Context, leader http.RoundTripper, report backupReport) {
-	if req, err := jsonRequest(ctx, pathReport, report); err == nil {
-		if resp, err := leader.RoundTrip(req); err == nil {
-			resp.Body.Close()
-		}
+	req, err := jsonRequest(ctx, pathReport, report)
+	if err != nil {
+		return
 	}
+	resp, err := leader.RoundTrip(req)
+	if err != nil {
+		return
+	}
+	resp.Body.Close()
 }
 
 func onlyHTTP2() *http.Protocols {

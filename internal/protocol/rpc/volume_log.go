@@ -30,9 +30,10 @@ func WithLog(repository http.Handler, write func(context.Context, io.Writer)) ht
 	})
 }
 
-// OpenLog is the node's side of WithLog. The caller knows the length, so every end is an io.ErrUnexpectedEOF.
+// OpenLog is the node's side of WithLog. The caller knows the log's length and stops there, so the reader reports any
+// end of the stream as io.ErrUnexpectedEOF.
 func OpenLog(ctx context.Context, repository http.Handler) io.ReadCloser {
-	// With a server in its context, the proxy would report a broken response with a panic.
+	// Remove the HTTP server from the context. If it finds one, httputil.ReverseProxy panics on a broken response.
 	ctx = context.WithValue(ctx, http.ServerContextKey, nil)
 	body := background.Pipe(ctx, func(ctx context.Context, response *io.PipeWriter) error {
 		request, _ := http.NewRequestWithContext(ctx, http.MethodGet, pathLog, nil) // The path is valid.

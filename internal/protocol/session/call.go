@@ -74,7 +74,8 @@ func (s *Session) handleCall(base context.Context, h Handler, number uint32, bod
 	if len(body) == 0 || len(body) < 1+int(body[0]) {
 		return fmt.Errorf("%w: incomplete call", errProtocol)
 	}
-	method, body := string(body[1:1+int(body[0])]), body[1+int(body[0]):]
+	methodEnd := 1 + int(body[0]) // The first byte is the length of the method name.
+	method, body := string(body[1:methodEnd]), body[methodEnd:]
 	size := int64(len(body) + callOverhead)
 	if h.MaxCallBytes > 0 && s.callBytes.Load()+size > h.MaxCallBytes {
 		return fmt.Errorf("%w: the peer's pending calls exceed %d bytes", errProtocol, h.MaxCallBytes)

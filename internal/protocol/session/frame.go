@@ -79,7 +79,8 @@ func (f *frameReader) next() (kind byte, call uint32, body []byte, err error) {
 	}
 	for len(body) < size && err == nil {
 		longer := make([]byte, min(size, max(maxPrealloc, bodyGrowth*len(body))))
-		_, err = io.ReadFull(f.r, longer[copy(longer, body):])
+		received := copy(longer, body)
+		_, err = io.ReadFull(f.r, longer[received:])
 		body = longer
 	}
 	if err == io.EOF {
@@ -140,7 +141,7 @@ func (w *frameWriter) write(f []byte) error {
 	return err
 }
 
-// put writes in pieces, so that a large frame gets its time on a slow line.
+// put writes b in pieces, each with its own deadline, so that a large frame doesn't time out on a slow connection.
 func (w *frameWriter) put(b []byte) error {
 	for piece := range slices.Chunk(b, maxPrealloc) {
 		if err := w.conn.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {

@@ -113,7 +113,8 @@ func (h Hello) encode() ([]byte, error) {
 		if len(s) > 255 {
 			return nil, api.Errorf(api.CodeTooLarge, "handshake field %.20q... exceeds 255 bytes", s)
 		}
-		body = append(append(body, byte(len(s))), s...)
+		body = append(body, byte(len(s)))
+		body = append(body, s...)
 	}
 	return binary.BigEndian.AppendUint16(body, h.FSMVersion), nil
 }
@@ -137,8 +138,9 @@ func decodeHello(kind byte, body []byte) (Hello, error) {
 		if len(body) == 0 || len(body) < 1+int(body[0]) {
 			return h, api.Errorf(api.CodeInvalid, "incomplete handshake")
 		}
-		*s = string(body[1 : 1+int(body[0])])
-		body = body[1+int(body[0]):]
+		end := 1 + int(body[0]) // The first byte is the length.
+		*s = string(body[1:end])
+		body = body[end:]
 	}
 	if len(body) >= 2 {
 		h.FSMVersion = binary.BigEndian.Uint16(body)

@@ -166,8 +166,8 @@ func (p *muxPipe) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// receiveFrame waits for a whole yamux frame. yamux locks a stream while it reads a frame's body. If it got the header
-// before a partition and the body after it, the stream's reader couldn't even time out in between.
+// receiveFrame waits for a whole yamux frame. yamux locks a stream while it reads a frame's body. If the network failed
+// between the header and the body, that lock would stay held, and the stream's reader couldn't even time out.
 func (p *muxPipe) receiveFrame() error {
 	header, err := p.receiveChunk()
 	if err != nil {
@@ -211,8 +211,8 @@ func muxBodySize(chunk []byte) int {
 }
 
 func (p *muxPipe) Write(b []byte) (n int, err error) {
-	for chunk := b; len(chunk) > 0; chunk = b[n:] {
-		chunk = chunk[:min(len(chunk), maxMuxChunk)]
+	for n < len(b) {
+		chunk := b[n:min(len(b), n+maxMuxChunk)]
 		if err := p.write(frame(frameMux, 0, chunk)); err != nil {
 			return n, err
 		}

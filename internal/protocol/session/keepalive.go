@@ -12,10 +12,11 @@ const (
 	// pingTimeout is how long to wait for any data after a ping. The session then ends, unless the peer's kernel has
 	// acknowledged the ping. That shows that the machine is up, and that its agent is only slow.
 	pingTimeout = 3 * time.Second
-	// maxUnanswered is how often in a row a slow agent may let pingTimeout pass, which takes half a minute.
-	// Counting leaves out the time in which this process was paused.
+	// maxUnanswered is how many timeouts in a row a slow agent may cause, which takes about half a minute. Timeouts are
+	// counted instead of measuring time, so that a pause of this process doesn't count.
 	maxUnanswered = 10
-	// pingAgainAfter is after how many of those it gets another ping. More would add to the load that makes it slow.
+	// pingAgainAfter is the number of timeouts after which a slow agent gets another ping. More pings would add to its
+	// load.
 	pingAgainAfter = 4
 	// overdue is how long the dialing side waits for a late ping before it sends one itself.
 	overdue = time.Second
@@ -54,7 +55,8 @@ const (
 	actionClose                        // end the session
 )
 
-// check returns the action to take now and the time of the next check. slow is true if the peer is worth waiting for.
+// check returns the action to take now and the time of the next check. slow is true if the peer's machine is up, and
+// the session should wait for its agent.
 func (p *keepalive) check(now, lastRead, lastWrite time.Duration, slow bool) (keepaliveAction, time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
