@@ -146,12 +146,12 @@ func (p *RevertPlan) takenPrivateRoute(target *api.Job) string {
 // all other jobs too.
 func (p *RevertPlan) drop(obstacles map[string]api.Reason, failed *api.Job) {
 	own := obstacles[failed.Name]
-	othersGo := own == "" || failed.Replaces == 0 || reason.Has(own, reason.OnlyDatabase, reason.OnlyRestricted)
+	revertOthers := own == "" || failed.Replaces == 0 || reason.Has(own, reason.OnlyDatabase, reason.OnlyRestricted)
 	var going []RevertedJob
 	for _, j := range p.Jobs {
 		why := obstacles[j.Current.Name]
 		switch {
-		case why == "" && othersGo:
+		case why == "" && revertOthers:
 			going = append(going, j)
 		case j.Current != failed:
 			p.Staying = append(p.Staying, StayingJob{Name: j.Current.Name, Why: cmp.Or(why, reason.StaysToo.New())})

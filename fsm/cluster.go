@@ -55,7 +55,7 @@ func (b *RaiseEpoch) apply(s *state, _ string) Result {
 	s.beginHold()
 	s.lockAfterRestore()
 	s.abandonMoves()
-	s.doubtBackups()
+	s.markBackupsOutdated()
 	for _, j := range s.jobs.all() {
 		current := j.current()
 		if current == nil {

@@ -18,8 +18,8 @@ type completedSlots struct {
 	bits      uint64
 }
 
-// complete records that a slot has completed, for all versions in the allocation's lineage.
-func (s *state) complete(j *job, a allocation) {
+// completeSlot records that a slot has completed, for all versions in the allocation's lineage.
+func (s *state) completeSlot(j *job, a allocation) {
 	v := j.version(uint64(a.version))
 	if v == nil {
 		return

@@ -169,14 +169,14 @@ func (s *state) updateDeployment(d *model.Deployment) {
 	if d.Status == api.DeploymentReverted {
 		return
 	}
-	changed := d.Status != old.Status || promoted(d) != promoted(old)
+	changed := d.Status != old.Status || numPromoted(d) != numPromoted(old)
 	if changed && !row.current().Stopped {
 		s.evaluate(row, api.CauseDeployment, "", nil)
 	}
 }
 
-// promoted counts the tasks whose canaries have been promoted.
-func promoted(d *model.Deployment) (n int) {
+// numPromoted counts the tasks whose canaries have been promoted.
+func numPromoted(d *model.Deployment) (n int) {
 	for i := range d.Tasks {
 		if d.Tasks[i].Promoted {
 			n++

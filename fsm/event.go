@@ -207,7 +207,7 @@ func (s *state) emitEvaluated(old, e *api.Evaluation) {
 // previous state, or nil if it is new.
 func (s *state) emitDeployment(before, d *model.Deployment) {
 	sameStatus := before != nil && before.Status == d.Status
-	if sameStatus && promoted(before) == promoted(d) {
+	if sameStatus && numPromoted(before) == numPromoted(d) {
 		return
 	}
 	change := model.DeploymentReplaced

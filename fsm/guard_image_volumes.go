@@ -35,7 +35,7 @@ func (c *comparison) imageVolume(b api.VolumeBinding, old *api.Job, is *api.Task
 		path = newVolumeNear(purgedWriter(b.Use), is, b.Volume)
 	}
 	if path != "" {
-		c.hide(b, api.Loss{Kind: api.LossImageVolume, Path: path})
+		c.loseBinding(b, api.Loss{Kind: api.LossImageVolume, Path: path})
 	}
 }
 

@@ -20,15 +20,15 @@ func (c *comparison) mounts(old, next *api.Job) {
 			}
 			switch {
 			case len(m.tasks) == 0 && retyped:
-				c.hide(b, api.Loss{Kind: api.LossRetyped})
+				c.loseBinding(b, api.Loss{Kind: api.LossRetyped})
 			case len(m.tasks) == 0:
-				c.hide(b, api.Loss{Kind: api.LossUnmounted})
+				c.loseBinding(b, api.Loss{Kind: api.LossUnmounted})
 			case len(m.seen) > 0:
 				c.paths(b, m)
-				c.parts(b, old.ForSlot(b.Label.Slot), m)
+				c.sidecarsAndHooks(b, old.ForSlot(b.Label.Slot), m)
 				c.endedLogs(b, m)
 			case !c.before.isSpare(b, m):
-				c.hide(b, api.Loss{Kind: api.LossScaledDown})
+				c.loseBinding(b, api.Loss{Kind: api.LossScaledDown})
 			}
 		}
 	}
@@ -74,24 +74,25 @@ func (c *comparison) paths(b api.VolumeBinding, m mount) {
 			if slices.ContainsFunc(m.seen, func(is api.VolumeMount) bool { return is.Path == was.Path }) {
 				kind = api.LossSubpath
 			}
-			c.hide(b, api.Loss{Kind: kind, Path: was.Path})
+			c.loseBinding(b, api.Loss{Kind: kind, Path: was.Path})
 			continue
 		}
 		for _, is := range m.seen {
 			for _, path := range is.Covered {
 				if name := was.Find(path); was.Shows(path, name) && !shows(path, name) {
-					c.hide(b, api.Loss{Kind: api.LossCovered, Path: path, Subpath: name, Given: m.gives(path)})
+					given := m.providesFileAt(path)
+					c.loseBinding(b, api.Loss{Kind: api.LossCovered, Path: path, Subpath: name, Given: given})
 				}
 			}
 		}
 	}
 	if b.Use.BackedUp && !m.backedUp {
-		c.hide(b, api.Loss{Kind: api.LossBackups})
+		c.loseBinding(b, api.Loss{Kind: api.LossBackups})
 	}
 }
 
-// parts finds the sidecars and hooks that stay, but would no longer see a volume that they write to.
-func (c *comparison) parts(b api.VolumeBinding, old *api.Job, m mount) {
+// sidecarsAndHooks finds the sidecars and hooks that stay, but would no longer see a volume that they write to.
+func (c *comparison) sidecarsAndHooks(b api.VolumeBinding, old *api.Job, m mount) {
 	if old == nil {
 		return
 	}
@@ -103,15 +104,15 @@ func (c *comparison) parts(b api.VolumeBinding, old *api.Job, m mount) {
 			}
 			for _, r := range was.Volumes {
 				if r.Source == b.Volume && !r.Reads() {
-					c.hide(b, api.Loss{Kind: api.LossRemounted, Path: r.Destination})
+					c.loseBinding(b, api.Loss{Kind: api.LossRemounted, Path: r.Destination})
 				}
 			}
 		}
 	}
 }
 
-// hide fills in l for a binding's copy, and adds it to the losses. It skips duplicates, and copies without data.
-func (c *comparison) hide(b api.VolumeBinding, l api.Loss) {
+// loseBinding fills in l for a binding's copy, and adds it to the losses. It skips duplicates, and copies without data.
+func (c *comparison) loseBinding(b api.VolumeBinding, l api.Loss) {
 	duplicate := slices.ContainsFunc(c.Losses, func(o api.Loss) bool {
 		sameKind := o.Kind == l.Kind || (o.Kind == api.LossImageVolume && l.Kind == api.LossCovered)
 		sameCopy := o.Name == b.Volume && o.Data.NodeID == b.NodeID
@@ -153,8 +154,8 @@ func (t *tables) hadFiles(b api.VolumeBinding) bool {
 	return v != nil && v.Filled
 }
 
-// gives reports whether one of the job's own artifacts or templates is mounted at a path.
-func (m mount) gives(path string) bool {
+// providesFileAt reports whether one of the job's own artifacts or templates is mounted at a path.
+func (m mount) providesFileAt(path string) bool {
 	return slices.ContainsFunc(m.tasks, func(t *api.Task) bool {
 		return slices.ContainsFunc(t.Artifacts, func(a api.Artifact) bool { return a.Path() == path }) ||
 			slices.ContainsFunc(t.Templates, func(f api.Template) bool { return f.Destination == path })

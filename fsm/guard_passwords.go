@@ -28,7 +28,7 @@ func (c *comparison) passwords() {
 // password adds a loss if a job's data may depend on the secret's old value. It also checks stopped jobs, because they
 // get the new value when they run again, even if the old one was deleted.
 func (c *comparison) password(j *api.Job, old, next *Secret) {
-	t := lockedBy(j, next.Name)
+	t := taskUsingPassword(j, next.Name)
 	if t == nil || !c.before.hasStored(j, t) {
 		return
 	}
@@ -85,8 +85,8 @@ func dataOfTask(j *api.Job, t *api.Task) api.VolumeData {
 	return api.VolumeData{Job: j.Name, Instance: api.InstanceName(j.Name, t.Name, 0)}
 }
 
-// lockedBy returns a task whose data may depend on the value of a secret, or nil. The job may be nil.
-func lockedBy(j *api.Job, secret string) *api.Task {
+// taskUsingPassword returns a task whose data may depend on the value of a secret, or nil. The job may be nil.
+func taskUsingPassword(j *api.Job, secret string) *api.Task {
 	if j == nil || j.RootNamespace() != api.RootNamespaceOf(secret) {
 		return nil
 	}

@@ -12,16 +12,17 @@ import (
 func (c *comparison) renames(j *api.Job, submission *RegisterJobs) {
 	c.renamedHostPaths(j, submission)
 	for _, r := range c.before.newlyWritten(j) {
-		for _, b := range c.before.neighboringData(j) {
+		for _, b := range c.before.copiesInNamespace(j) {
 			if submission.cameFrom(j, b) && c.before.takesPlaceOf(j, r, b) {
-				c.hide(b, api.Loss{Kind: api.LossRenamed, Job: j.Name, PerNode: b.Label.Kind == api.VolumePerNode})
+				perNode := b.Label.Kind == api.VolumePerNode
+				c.loseBinding(b, api.Loss{Kind: api.LossRenamed, Job: j.Name, PerNode: perNode})
 			}
 		}
 	}
 }
 
-// neighboringData returns guardedCopies for all owners in the namespace of j.
-func (t *tables) neighboringData(j *api.Job) (all []api.VolumeBinding) {
+// copiesInNamespace returns guardedCopies for all owners in the namespace of j.
+func (t *tables) copiesInNamespace(j *api.Job) (all []api.VolumeBinding) {
 	seen := map[string]bool{}
 	for _, v := range t.Volumes() {
 		if !seen[v.Owner] && api.NamespaceOf(v.Owner) == j.Namespace() {

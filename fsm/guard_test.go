@@ -9,16 +9,16 @@ import (
 	"cube/internal/model"
 )
 
-// losing applies a command that the guard must refuse for these kinds of loss, and then accepts them.
-func (c *cluster) losing(body Body, want ...api.LossKind) {
+// applyExpectingLoss applies a command that the guard must refuse for these kinds of loss, and then accepts them.
+func (c *cluster) applyExpectingLoss(body Body, want ...api.LossKind) {
 	c.t.Helper()
-	if got := c.consenting(body); !slices.Equal(got, want) {
+	if got := c.applyAcceptingLoss(body); !slices.Equal(got, want) {
 		c.t.Fatalf("%T: got the losses %v, want %v", body, got, want)
 	}
 }
 
-// consenting applies a command, and accepts whatever it loses.
-func (c *cluster) consenting(body Body) (kinds []api.LossKind) {
+// applyAcceptingLoss applies a command, and accepts whatever it loses.
+func (c *cluster) applyAcceptingLoss(body Body) (kinds []api.LossKind) {
 	c.t.Helper()
 	r := c.apply(body)
 	if losses := api.LossesOf(r.Err); len(losses) > 0 {
@@ -96,7 +96,7 @@ func TestGuardJudgesEdits(t *testing.T) {
 				if purged {
 					c.purge("db")
 				}
-				c.losing(dbWith(withBackup, test.edit), test.want...)
+				c.applyExpectingLoss(dbWith(withBackup, test.edit), test.want...)
 				c.ok(dbWith(withBackup, test.edit, func(t *api.Task) { t.Image = "asks only once" }))
 			}
 		})
@@ -114,15 +114,15 @@ func TestGuardComparesEachPathOfEachTypeOfJob(t *testing.T) {
 		}
 		c.ok(version(alsoMounts("data", "a", "/second")))
 		c.run("db", 1, "n1")
-		c.losing(version(alsoMounts("data", "b", "/second")), api.LossSubpath)
-		c.losing(version(alsoMounts("new_db", "", "/v/a")), api.LossCovered, api.LossRemounted)
+		c.applyExpectingLoss(version(alsoMounts("data", "b", "/second")), api.LossSubpath)
+		c.applyExpectingLoss(version(alsoMounts("new_db", "", "/v/a")), api.LossCovered, api.LossRemounted)
 	}
 }
 
 func TestWritersOfSeparateHostDirectoriesNeedConsentOnce(t *testing.T) {
 	c := boundCluster(t)
 	c.ok(dbWith(func(t *api.Task) { t.Volumes[0].Access = api.AccessMultiWriter }))
-	c.losing(&ScaleJob{Name: "db", Count: 2}, api.LossScattered)
+	c.applyExpectingLoss(&ScaleJob{Name: "db", Count: 2}, api.LossScattered)
 	c.ok(&ScaleJob{Name: "db", Count: 3})
 }
 
@@ -137,13 +137,13 @@ func TestConsentMustNameTheVolume(t *testing.T) {
 
 func TestScalingThroughZeroHidesNothing(t *testing.T) {
 	c := boundCluster(t)
-	c.losing(&ScaleJob{Name: "db", Count: 2}, api.LossSplit)
-	equal(t, "second placement", c.try("db", 1, "n2"), "")
+	c.applyExpectingLoss(&ScaleJob{Name: "db", Count: 2}, api.LossSplit)
+	equal(t, "second placement", c.tryPlacement("db", 1, "n2"), "")
 	for _, count := range []int{0, 2, 0} {
 		c.ok(&ScaleJob{Name: "db", Count: count})
 	}
-	c.losing(&ScaleJob{Name: "db", Count: 1}, api.LossScaledDown)
-	c.losing(&ScaleJob{Name: "db", Count: 2}, api.LossSplit)
+	c.applyExpectingLoss(&ScaleJob{Name: "db", Count: 1}, api.LossScaledDown)
+	c.applyExpectingLoss(&ScaleJob{Name: "db", Count: 2}, api.LossSplit)
 }
 
 // A refused command must leave no trace in what the writer keeps beside the tables.
@@ -154,7 +154,7 @@ func TestRefusalLeavesNoTrace(t *testing.T) {
 	c.refused(api.CodeDataLoss, both)
 	c.nodes("n3") // takes the handle that the job had, and evaluates the system jobs
 	c.register(testJob("agent", api.JobService, 1))
-	equal(t, "placement", c.try("agent", 0, "n3"), "")
+	equal(t, "placement", c.tryPlacement("agent", 0, "n3"), "")
 	equal(t, "version", c.m.Snapshot().Job("db").Version, 1)
 }
 
@@ -190,9 +190,9 @@ func TestAutomaticRevertLosesNothing(t *testing.T) {
 	deploy := func(outcome string, edits ...func(*api.Task)) *model.Deployment {
 		submission := dbWith(append(edits, web)...).(*RegisterJobs)
 		submission.Jobs[0].Name = "web"
-		c.consenting(submission)
+		c.applyAcceptingLoss(submission)
 		if len(c.live("web")) == 0 {
-			equal(t, "placement", c.try("web", 0, "n1"), "")
+			equal(t, "placement", c.tryPlacement("web", 0, "n1"), "")
 		}
 		return c.judge(outcome, "")
 	}
@@ -210,5 +210,5 @@ func TestAnotherTaskDoesNotCoverForTheWriter(t *testing.T) {
 	c, renamed := boundCluster(t), dbWith(otherSource).(*RegisterJobs)
 	reader := withVolume("exporter", 1, "data", api.AccessMultiReader).Tasks[0]
 	renamed.Jobs[0].Tasks = append(renamed.Jobs[0].Tasks, reader)
-	c.losing(renamed, api.LossUnmounted)
+	c.applyExpectingLoss(renamed, api.LossUnmounted)
 }

@@ -163,7 +163,7 @@ func (c *comparison) endedLogs(b api.VolumeBinding, m mount) {
 	wasContinuous := worked && b.Use.Continuous
 	becomesOrdinary := m.backedUp && !m.continuous
 	if wasContinuous && becomesOrdinary {
-		c.hide(b, api.Loss{Kind: api.LossContinuous})
+		c.loseBinding(b, api.Loss{Kind: api.LossContinuous})
 	}
 }
 

@@ -17,9 +17,9 @@ func TestNoPlanGoesAroundTheHold(t *testing.T) {
 	c.ok(&CommitPlan{Plan: p})
 	row, _ := c.m.Snapshot().Row(id)
 	equal(t, "desired", row.Desired, api.DesiredRun)
-	equal(t, "with data", c.try("db", 0, "n1"), reason.ClusterHeld.New())
+	equal(t, "with data", c.tryPlacement("db", 0, "n1"), reason.ClusterHeld.New())
 	c.register(testJob("web", api.JobService, 1))
-	equal(t, "without data", c.try("web", 0, "n1"), "")
+	equal(t, "without data", c.tryPlacement("web", 0, "n1"), "")
 }
 
 func TestJobWaitsForItsOrphan(t *testing.T) {

@@ -34,9 +34,9 @@ func TestHostPathKeepsItsWriterUntilSomebodyAgrees(t *testing.T) {
 		dbOnHost("/srv/db:/data:ro"):                  {api.LossRemounted},
 	} {
 		c := hostPathStory(t)
-		equal(t, "before", c.try("db", 0, "n2"), reason.HostPathElsewhere.New("/srv/db", "host-n1"))
-		c.losing(body, want...)
-		equal(t, "after", c.try("db", 0, "n2"), "")
+		equal(t, "before", c.tryPlacement("db", 0, "n2"), reason.HostPathElsewhere.New("/srv/db", "host-n1"))
+		c.applyExpectingLoss(body, want...)
+		equal(t, "after", c.tryPlacement("db", 0, "n2"), "")
 	}
 }
 
@@ -44,11 +44,11 @@ func TestEditsThatKeepAHostPath(t *testing.T) {
 	c := hostPathStory(t)
 	renamed := func(t *api.Task) { t.Name = "sql" }
 	c.ok(dbOnHost("/srv/db/:/data:rw", renamed))
-	c.losing(dbOnHost("/srv/db:/elsewhere", renamed), api.LossRemounted)
+	c.applyExpectingLoss(dbOnHost("/srv/db:/elsewhere", renamed), api.LossRemounted)
 	s := c.m.Snapshot()
 	equal(t, "node", s.HostBindings(s.Job("db"), s.Job("db").Task("sql"), 0)[0].NodeID, "n1")
 	c.ok(dbOnHost("/srv/db:/elsewhere"))
-	c.losing(&ScaleJob{Name: "db", Count: 2}, api.LossSplit)
+	c.applyExpectingLoss(&ScaleJob{Name: "db", Count: 2}, api.LossSplit)
 	c.ok(&ScaleJob{Name: "db", Count: 3})
 	for _, image := range []string{"db:2", "db:3"} { // The binding keeps the old name while its node is down.
 		c.ok(dbOnHost("/srv/db:/elsewhere", renamed, func(t *api.Task) { t.Count, t.Image = 3, image }))
@@ -61,7 +61,7 @@ func TestHostPathFollowsOnlyItsOwnMachine(t *testing.T) {
 		n.ID = "n3"
 		n.Installation = installation
 		c.ok(&RegisterNode{Node: n, Ready: true})
-		equal(t, installation, c.try("db", 0, "n3") == "", follows)
+		equal(t, installation, c.tryPlacement("db", 0, "n3") == "", follows)
 	}
 }
 
@@ -85,16 +85,16 @@ func TestEditsThatEndangerAHostPath(t *testing.T) {
 		api.LossImageVolume: func(t *api.Task) { t.Image, t.ImageVolumes = "db:17", []string{"/data/17"} },
 		api.LossCovered:     func(t *api.Task) { t.EphemeralDisks = []api.EphemeralDisk{{Destination: "/data/tmp"}} },
 	} {
-		hostPathStory(t).losing(dbOnHost("/srv/db:/data", edit), want)
+		hostPathStory(t).applyExpectingLoss(dbOnHost("/srv/db:/data", edit), want)
 		c := hostPathStory(t)
 		c.purge("db")
-		c.losing(dbOnHost("/srv/db:/data", edit), want)
+		c.applyExpectingLoss(dbOnHost("/srv/db:/data", edit), want)
 	}
 }
 
 func TestReplicasOnANewHostPathNeedConsent(t *testing.T) {
 	c, two := newCluster(t), func(t *api.Task) { t.Count = 2 }
-	c.losing(dbOnHost("/srv/db:/data", two), api.LossSplit)
+	c.applyExpectingLoss(dbOnHost("/srv/db:/data", two), api.LossSplit)
 	c.ok(dbOnHost("/srv/other:/data:ro", two))
-	c.losing(dbOnHost("/srv/other:/data", two), api.LossSplit)
+	c.applyExpectingLoss(dbOnHost("/srv/other:/data", two), api.LossSplit)
 }

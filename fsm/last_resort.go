@@ -24,7 +24,7 @@ func (s *Snapshot) IsLastResort(id api.ID) bool {
 	if !nodeDown || !inTunnel || restoring {
 		return false
 	}
-	return s.stillAwaited(&a)
+	return s.mayBeRecovered(&a)
 }
 
 // mayBeLastResort reports whether an allocation that is about to be lost serves its slot alone. Tasks that fail over

@@ -48,7 +48,7 @@ func TestNotificationQueue(t *testing.T) {
 	equals(t, "restored queue", queuedEvents(restored.Snapshot(), 0), want[3:])
 	equal(t, "restored rate limit", restored.Snapshot().NotifyCursors()[0].Sent["x"], 4)
 
-	c.losing(webhooks(), api.LossSetting, api.LossSetting)
+	c.applyExpectingLoss(webhooks(), api.LossSetting, api.LossSetting)
 	equals(t, "queue without receivers", queuedEvents(c.m.Snapshot(), 0), nil)
 	equal(t, "records without receivers", len(c.m.Snapshot().ProblemRecords()), 0)
 	equal(t, "records in an earlier snapshot", len(before.ProblemRecords()), 1)

@@ -22,7 +22,7 @@ func (s *state) recoverLost(old *api.Node, running []api.ID) {
 		if !ok || s.names[lost.node] != node {
 			continue
 		}
-		if !s.stillAwaited(&lost) || !s.stillFits(&lost) {
+		if !s.mayBeRecovered(&lost) || !s.stillFits(&lost) {
 			continue
 		}
 		j := s.jobs.get(s.names[lost.job])
@@ -44,8 +44,8 @@ func (s *state) recoverLost(old *api.Node, running []api.ID) {
 	}
 }
 
-// stillAwaited reports whether a lost allocation's slot is vacant, and nobody has given up on its node or its data.
-func (t *tables) stillAwaited(a *allocation) bool {
+// mayBeRecovered reports whether a lost allocation's slot is vacant, and nobody has given up on its node or its data.
+func (t *tables) mayBeRecovered(a *allocation) bool {
 	if a.phase != api.PhaseLost || a.desired != api.DesiredRun {
 		return false
 	}

@@ -6,8 +6,8 @@ import (
 	"cube/api"
 )
 
-// returns registers n1 again, with one instance still running.
-func (c *cluster) returns(id api.ID, edit func(*api.Node)) api.Phase {
+// reconnectWith registers n1 again, with one instance still running.
+func (c *cluster) reconnectWith(id api.ID, edit func(*api.Node)) api.Phase {
 	n := *c.m.Snapshot().Node("n1")
 	if edit != nil {
 		edit(&n)
@@ -22,7 +22,7 @@ func recoverStory(t failer) *cluster {
 	c.register(testJob("db", api.JobService, 1))
 	id := c.run("db", 1, "n1")[0]
 	c.ok(&NodesDown{Nodes: []string{"n1"}})
-	c.returns(id, nil)
+	c.reconnectWith(id, nil)
 	return c
 }
 
@@ -34,7 +34,7 @@ func TestLostDatabaseIsRecovered(t *testing.T) {
 	}{
 		"nothing has changed": {want: api.PhaseRunning},
 		"the job was stopped": {func(c *cluster) { c.ok(&StopJob{Name: "db"}) }, nil, api.PhaseLost},
-		"the volume was released": {func(c *cluster) { c.consenting(&ReleaseVolume{Node: "n1", Volume: "data"}) }, nil,
+		"the volume was released": {func(c *cluster) { c.applyAcceptingLoss(&ReleaseVolume{Node: "n1", Volume: "data"}) }, nil,
 			api.PhaseLost},
 		"the cluster was restored": {func(c *cluster) { c.ok(&RaiseEpoch{}) }, nil, api.PhaseRunning},
 		"the node was told before": {func(c *cluster) { c.volumeNodes("n1") }, nil, api.PhaseLost},
@@ -49,7 +49,7 @@ func TestLostDatabaseIsRecovered(t *testing.T) {
 			if tt.meanwhile != nil {
 				tt.meanwhile(c)
 			}
-			equal(t, "phase", c.returns(id, tt.node), tt.want)
+			equal(t, "phase", c.reconnectWith(id, tt.node), tt.want)
 		})
 	}
 }
@@ -65,10 +65,10 @@ func TestReplacedInstanceStaysLost(t *testing.T) {
 	c.report(id, api.PhaseRunning)
 
 	c.ok(&NodesDown{Nodes: []string{"n1"}})
-	equal(t, "without a replacement", c.returns(id, nil), api.PhaseRunning)
+	equal(t, "without a replacement", c.reconnectWith(id, nil), api.PhaseRunning)
 	equal(t, "its port is held", c.m.Snapshot().PortHeld(0, 20000), true)
 
 	c.ok(&NodesDown{Nodes: []string{"n1"}})
 	c.run("web", 1, "n2")
-	equal(t, "with one", c.returns(id, nil), api.PhaseLost)
+	equal(t, "with one", c.reconnectWith(id, nil), api.PhaseLost)
 }

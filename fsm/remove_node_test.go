@@ -56,7 +56,7 @@ func TestRemoveNodeNeedsForce(t *testing.T) {
 func TestForceDoesNotRemoveData(t *testing.T) {
 	c := boundCluster(t)
 	c.ok(&RemoveNode{Node: "n2"})
-	c.losing(&RemoveNode{Node: "n1", Force: true}, api.LossNodeRemoved)
+	c.applyExpectingLoss(&RemoveNode{Node: "n1", Force: true}, api.LossNodeRemoved)
 }
 
 func TestRemovalCountsTheTrash(t *testing.T) {
@@ -68,9 +68,9 @@ func TestRemovalCountsTheTrash(t *testing.T) {
 		n.Trash = []api.TrashedCopy{{ID: id, Volume: "data", Until: until}}
 		c.ok(&RegisterNode{Node: n, Ready: true})
 	}
-	c.losing(&RemoveNode{Node: "n1"})
-	c.losing(&RemoveNode{Node: "rejoined"}, api.LossTrash)
+	c.applyExpectingLoss(&RemoveNode{Node: "n1"})
+	c.applyExpectingLoss(&RemoveNode{Node: "rejoined"}, api.LossTrash)
 	c.wait(2 * time.Hour)
 	c.ok(&NodesDown{Nodes: []string{"n2"}})
-	c.losing(&RemoveNode{Node: "n2"})
+	c.applyExpectingLoss(&RemoveNode{Node: "n2"})
 }

@@ -152,7 +152,7 @@ func (j *job) changesSince(pos int) undoneChanges {
 		if v.job.IsRestart() {
 			continue
 		}
-		u.complete = u.complete && j.replacedBy(i) != nil
+		u.complete = u.complete && j.replacedVersion(i) != nil
 		u.all = append(u.all, changeOf(v.job))
 		if !reason.Has(v.job.Origin, reason.SecretChanged, reason.SecretsChanged) {
 			u.runs = append(u.runs, changeOf(v.job))
@@ -161,8 +161,8 @@ func (j *job) changesSince(pos int) undoneChanges {
 	return u
 }
 
-// replacedBy returns the version that the one at pos has replaced, or nil if that is not kept.
-func (j *job) replacedBy(pos int) *api.Job {
+// replacedVersion returns the version that the one at pos has replaced, or nil if that is not kept.
+func (j *job) replacedVersion(pos int) *api.Job {
 	if pos+1 < len(j.versions) && j.versions[pos+1].job.SubmittedVersion() == j.versions[pos].job.Replaces {
 		return j.versions[pos+1].job
 	}
@@ -185,19 +185,19 @@ func (u undoneChanges) targetOf(other *job) (*api.Job, api.Reason) {
 	current := other.current()
 	first := u.firstRunOf(other)
 	if first < 0 {
-		if u.mayHavePruned(current) {
+		if u.mayHaveBeenPruned(current) {
 			return nil, reason.StaysStopped.New(other.name)
 		}
 		return nil, ""
 	}
-	target := other.replacedBy(first)
+	target := other.replacedVersion(first)
 	switch {
 	case other.versions[first].job.Replaces == 0:
 		return nil, reason.StaysCreated.New()
 	case target == nil, !u.complete && target.SubmitIndex > u.target.SubmitIndex:
 		return nil, reason.StaysUnknown.New()
 	}
-	target, changed := u.withUpkeep(target, other, first)
+	target, changed := u.withLaterChanges(target, other, first)
 	switch {
 	case api.SpecEqual(current, target):
 		return nil, ""
@@ -211,16 +211,16 @@ func (u undoneChanges) targetOf(other *job) (*api.Job, api.Reason) {
 	return target, ""
 }
 
-// mayHavePruned reports whether a job of the same directory was stopped after the first of the runs.
-func (u undoneChanges) mayHavePruned(j *api.Job) bool {
+// mayHaveBeenPruned reports whether a job of the same directory was stopped after the first of the runs.
+func (u undoneChanges) mayHaveBeenPruned(j *api.Job) bool {
 	sameSet := j.Set != "" && j.Set == u.current.Set && j.Namespace() == u.current.Namespace()
 	return sameSet && j.Stopped && j.ModifyIndex > u.runs[len(u.runs)-1].index
 }
 
-// withUpkeep returns a copy of another job's target that keeps later changes of counts and secrets. Those are the
+// withLaterChanges returns a copy of another job's target that keeps later changes of counts and secrets. Those are the
 // changes since the version at position first, except for the undone ones. changed reports whether anything else was
 // changed since then.
-func (u undoneChanges) withUpkeep(target *api.Job, other *job, first int) (_ *api.Job, changed bool) {
+func (u undoneChanges) withLaterChanges(target *api.Job, other *job, first int) (_ *api.Job, changed bool) {
 	secrets := target.SecretVersions()
 	scaled := false
 	for i, v := range slices.Backward(other.versions[:first+1]) {

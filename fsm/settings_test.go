@@ -31,7 +31,7 @@ func TestRemovingAProviderWakesThoseWhoWatchGrants(t *testing.T) {
 	c := newCluster(t)
 	c.ok(&SetSettings{Settings: api.Settings{OIDC: []api.OIDCProvider{{Name: "work"}}}})
 	changed := c.m.Watch(WatchKey{Table: TableGrants})
-	c.losing(&SetSettings{}, api.LossSetting)
+	c.applyExpectingLoss(&SetSettings{}, api.LossSetting)
 	select {
 	case <-changed:
 	default:

@@ -89,7 +89,7 @@ func (s *state) applyStatus(old allocation, st *model.AllocationStatus) {
 		return
 	}
 	if s.completesSlot(j, &a, st.Message) {
-		s.complete(j, a)
+		s.completeSlot(j, a)
 		if run := j.current(); run.OneOff != nil && !run.IsConsole() {
 			s.releaseSucceeded(run)
 		}

@@ -34,7 +34,7 @@ func TestCommandsThatAreOnlyHarmlessAloneDoNotBothPass(t *testing.T) {
 	mount, scale := c.judged(dbWith()), c.judged(&ScaleJob{Name: "db", Count: 2})
 	equal(t, "the first", c.append(mount).Err, nil)
 	c.stale(scale)
-	c.losing(scale.Body, api.LossSplit)
+	c.applyExpectingLoss(scale.Body, api.LossSplit)
 }
 
 func TestPlacementEndsAVerdictAboutData(t *testing.T) {
@@ -44,7 +44,7 @@ func TestPlacementEndsAVerdictAboutData(t *testing.T) {
 	unmount := c.judged(dbWith(func(t *api.Task) { t.Volumes = nil }))
 	c.report(c.run("db", 1, "n1")[0], api.PhaseRunning)
 	c.stale(unmount)
-	c.losing(unmount.Body, api.LossUnmounted)
+	c.applyExpectingLoss(unmount.Body, api.LossUnmounted)
 }
 
 func TestCommandsWithoutDataDoNotWaitForEachOther(t *testing.T) {
@@ -83,13 +83,13 @@ func volumeStory(t failer) *cluster {
 	advance(api.MoveCopying, api.MoveSwitched, api.MoveComplete)
 	c.run("db", 1, "n2")
 	c.ok(&NodesDown{Nodes: []string{"n2"}})
-	c.consenting(&RestoreVolume{Volume: api.NodeVolume{Name: "data"}, From: "n2", To: "n3",
+	c.applyAcceptingLoss(&RestoreVolume{Volume: api.NodeVolume{Name: "data"}, From: "n2", To: "n3",
 		Backup: api.VolumeRestore{ID: "1", Lineage: "old", Job: "db", Replace: true, Off: true}})
 	advance(api.MoveStopping, api.MoveCopying, api.MoveSwitched, api.MoveComplete)
 	c.run("db", 1, "n3")
 	c.volumeNodes("n2")
 	c.ok(&NodesDown{Nodes: []string{"n3"}})
-	c.consenting(&ReleaseVolume{Node: "n3", Volume: "data"})
+	c.applyAcceptingLoss(&ReleaseVolume{Node: "n3", Volume: "data"})
 	return c
 }
 
@@ -109,7 +109,7 @@ func refusalStory(t failer) *cluster {
 	c.stale(stop)
 	c.judge(model.StepSucceed, "")
 	c.commit(&Command{Body: at("/refused"), Audit: &api.AuditEntry{Who: "ada"}})
-	c.losing(at("/accepted"), api.LossRemounted)
+	c.applyExpectingLoss(at("/accepted"), api.LossRemounted)
 	if d := c.judge(model.StepFail, ""); d.Status != api.DeploymentFailed || d.Version != 2 {
 		c.t.Fatalf("got the deployment %+v", d)
 	}

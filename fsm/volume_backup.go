@@ -257,10 +257,10 @@ func (s *state) moveBackups(from, to VolumeCopy) {
 	}
 }
 
-// doubtBackups marks the results in a restored snapshot as outdated, and makes the next backups start new repositories.
-// The backups from before the restore are then never deleted, and a test restore never writes to the repositories of
-// the original cluster.
-func (s *state) doubtBackups() {
+// markBackupsOutdated marks the results in a restored snapshot as outdated, and makes the next backups start new
+// repositories. The backups from before the restore are then never deleted, and a test restore never writes to the
+// repositories of the original cluster.
+func (s *state) markBackupsOutdated() {
 	for _, v := range s.volumes.backups.Items() {
 		s.changeStores(v, func(store *VolumeStore) {
 			store.Since = s.time()

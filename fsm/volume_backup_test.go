@@ -34,7 +34,7 @@ func (c *cluster) backupStore(node string) VolumeStore {
 func (c *cluster) startRestore(from, to string, want ...api.LossKind) func(api.VolumeMoveStage) Body {
 	v := api.NodeVolume{Name: "data"}
 	v.Label = api.VolumeLabel{Owner: "db", Source: "data"}
-	c.losing(&RestoreVolume{Volume: v, From: from, To: to,
+	c.applyExpectingLoss(&RestoreVolume{Volume: v, From: from, To: to,
 		Backup: api.VolumeRestore{ID: "1", Lineage: "old", Job: "db", Replace: len(want) > 0,
 			Off: slices.Contains(want, api.LossSecondWriter)}}, want...)
 	id := c.m.Snapshot().VolumeMoves()[0].ID
@@ -78,13 +78,13 @@ func TestRestoreOnlyDisplacesALostNode(t *testing.T) {
 	c.ok(stage(api.MoveStopping))
 	c.ok(stage(api.MoveCopying))
 	c.ok(stage(api.MoveSwitched))
-	equal(t, "before the files are in place", c.try("db", 0, "n3"), reason.VolumeMoving.New("data"))
+	equal(t, "before the files are in place", c.tryPlacement("db", 0, "n3"), reason.VolumeMoving.New("data"))
 	c.ok(stage(api.MoveComplete))
-	equal(t, "afterwards", c.try("db", 0, "n3"), "")
+	equal(t, "afterwards", c.tryPlacement("db", 0, "n3"), "")
 
 	c.volumeNodes("n1")
 	c.register(withVolume("report", 1, "data", api.AccessMultiReader))
-	equal(t, "on the returned node", c.try("report", 0, "n1"), reason.VolumeReplaced.New("data"))
+	equal(t, "on the returned node", c.tryPlacement("report", 0, "n1"), reason.VolumeReplaced.New("data"))
 }
 
 func TestRestoreStopsInstancesAfterTheCheck(t *testing.T) {
@@ -112,21 +112,21 @@ func TestRestoreBindsAJobThatIsNotThereYet(t *testing.T) {
 		c.ok(stage(s))
 	}
 	c.register(withVolume("db", 1, "data", api.AccessSingleWriter))
-	equal(t, "elsewhere", c.try("db", 0, "n2"),
+	equal(t, "elsewhere", c.tryPlacement("db", 0, "n2"),
 		reason.VolumeElsewhere.New("data", c.m.Snapshot().NodeName("n1")))
-	equal(t, "with the data", c.try("db", 0, "n1"), "")
+	equal(t, "with the data", c.tryPlacement("db", 0, "n1"), "")
 }
 
 func TestEndingAWorkingLogNeedsConsent(t *testing.T) {
 	c := backedUpCluster(t)
 	continuous := func(t *api.Task) { t.Volumes[0].Backup.Continuous = "postgres" }
 	c.ok(dbWith(withBackup, continuous))
-	c.losing(dbWith(withBackup)) // It may not have been PostgreSQL.
+	c.applyExpectingLoss(dbWith(withBackup)) // It may not have been PostgreSQL.
 	ordinary := c.m.Snapshot().Job("db")
 	c.ok(dbWith(withBackup, continuous))
 	reverted := withBackupsOf(ordinary, c.m.Snapshot().Job("db"))
 	equal(t, "after an automatic revert", reverted[0].Volumes[0].Backup.Continuous, "postgres")
 	c.ok(&RecordVolumeLog{VolumeCopy: dataOn("n1"), Lineage: dataOn("n1").ID, To: "/backups",
 		Log: VolumeLog{On: true, Slot: true}})
-	c.losing(dbWith(withBackup), api.LossContinuous)
+	c.applyExpectingLoss(dbWith(withBackup), api.LossContinuous)
 }

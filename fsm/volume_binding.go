@@ -183,7 +183,7 @@ func (s *state) bind(job *api.Job, p *model.Placement) {
 // placeVolume returns the volume that a placement uses, and gives it a home if it has none.
 func (s *state) placeVolume(job *api.Job, r *api.VolumeRequest, p *model.Placement) api.Volume {
 	n, _ := s.nodes.get(p.Node)
-	placed := volume.Placed{Node: placeOf(n.node)}
+	placed := volume.Placed{Node: eventNode(n.node)}
 	if v := s.VolumeAt(p.Node, r.Source); v.ID != "" {
 		return s.stepVolume(v, placed)
 	}

@@ -14,7 +14,7 @@ func boundCluster(t *testing.T) *cluster {
 	c := newCluster(t)
 	c.volumeNodes("n1", "n2")
 	c.register(withVolume("db", 1, "data", api.AccessSingleWriter))
-	equal(t, "first placement", c.try("db", 0, "n1"), "")
+	equal(t, "first placement", c.tryPlacement("db", 0, "n1"), "")
 	return c
 }
 
@@ -35,9 +35,9 @@ func TestBindingOutlivesJobAndNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.register(withVolume("db", 1, "data", api.AccessSingleWriter))
-	equal(t, "before the release", c.try("db", 0, "n2"), elsewhere)
-	c.losing(&ReleaseVolume{Node: "n1", Volume: "data"}, api.LossReleased, api.LossSecondWriter)
-	equal(t, "after the release", c.try("db", 0, "n2"), "")
+	equal(t, "before the release", c.tryPlacement("db", 0, "n2"), elsewhere)
+	c.applyExpectingLoss(&ReleaseVolume{Node: "n1", Volume: "data"}, api.LossReleased, api.LossSecondWriter)
+	equal(t, "after the release", c.tryPlacement("db", 0, "n2"), "")
 }
 
 func TestRecreatedVolumeHasOtherData(t *testing.T) {
@@ -48,7 +48,7 @@ func TestRecreatedVolumeHasOtherData(t *testing.T) {
 	row, _ := c.m.Snapshot().Row(id)
 	equal(t, "desired state", row.Desired, api.DesiredStop)
 	c.report(id, api.PhaseComplete)
-	equal(t, "placement", c.try("db", 0, "n1"), reason.VolumeReplaced.New("data"))
+	equal(t, "placement", c.tryPlacement("db", 0, "n1"), reason.VolumeReplaced.New("data"))
 }
 
 func TestVolumeMoveLocks(t *testing.T) {
@@ -67,12 +67,12 @@ func TestVolumeMoveLocks(t *testing.T) {
 		}
 		c.volumeNodes("n1", "n2")
 		moving := reason.VolumeMoving.New("data")
-		equal(t, "during the copy", c.try("db", 0, home[0]), moving)
+		equal(t, "during the copy", c.tryPlacement("db", 0, home[0]), moving)
 		c.ok(&AdvanceVolumeMove{ID: id, Stage: stage})
 		c.refused(api.CodeConflict, &AdvanceVolumeMove{ID: id, Stage: api.MoveReverting})
 		c.refused(api.CodeConflict, &AdvanceVolumeMove{ID: id, Stage: api.MoveSwitched})
-		equal(t, "on the node that cleans up", c.try("db", 0, home[1]), moving)
-		equal(t, "on the node with the data", c.try("db", 0, home[0]), "")
+		equal(t, "on the node that cleans up", c.tryPlacement("db", 0, home[1]), moving)
+		equal(t, "on the node with the data", c.tryPlacement("db", 0, home[0]), "")
 	}
 }
 
@@ -87,6 +87,6 @@ func TestRestoreAbandonsVolumeMoves(t *testing.T) {
 func TestReleaseIsTheCauseOfTheNextPlacement(t *testing.T) {
 	c := boundCluster(t)
 	c.ok(&NodesDown{Nodes: []string{"n1"}})
-	c.losing(&ReleaseVolume{Node: "n1", Volume: "data"}, api.LossReleased, api.LossSecondWriter)
+	c.applyExpectingLoss(&ReleaseVolume{Node: "n1", Volume: "data"}, api.LossReleased, api.LossSecondWriter)
 	equal(t, "cause", c.m.Snapshot().Open("db").Cause, api.CauseRelease)
 }

@@ -27,8 +27,8 @@ func (c *cluster) volumeNodes(ids ...string) {
 	}
 }
 
-// try places an instance and returns why the placement was rejected, or "" if it was accepted.
-func (c *cluster) try(job string, slot uint32, node string) api.Reason {
+// tryPlacement places an instance and returns why the placement was rejected, or "" if it was accepted.
+func (c *cluster) tryPlacement(job string, slot uint32, node string) api.Reason {
 	p := c.plan(job, api.EvalComplete)
 	c.put(p, slot, node)
 	if r := c.ok(&CommitPlan{Plan: p}); len(r.Rejections) > 0 {
@@ -60,7 +60,7 @@ func TestVolumesAreChecked(t *testing.T) {
 		{"multi", "n1", 0, reason.VolumeInUse.New("data", 1, 1)},
 		{"reader", "n1", 1, ""},
 	} {
-		got := c.try(step.job, step.slot, step.node)
+		got := c.tryPlacement(step.job, step.slot, step.node)
 		if got != step.want {
 			t.Errorf("%s[%d] on %s: %q, want %q", step.job, step.slot, step.node, got, step.want)
 		}
@@ -77,7 +77,7 @@ func TestSingleWriterVolume(t *testing.T) {
 		c.volumeNodes("n1", "n2")
 		accesses := api.AccessModes()
 		for _, access := range accesses {
-			c.consenting(&RegisterJobs{Jobs: []*api.Job{withVolume(access, 3, "data", access)}})
+			c.applyAcceptingLoss(&RegisterJobs{Jobs: []*api.Job{withVolume(access, 3, "data", access)}})
 		}
 		placed := map[string]bool{}
 		for range rapid.IntRange(1, 12).Draw(rt, "steps") {
@@ -92,7 +92,7 @@ func TestSingleWriterVolume(t *testing.T) {
 				}
 				continue
 			}
-			if c.try(job, slot, node) == "" {
+			if c.tryPlacement(job, slot, node) == "" {
 				placed[job] = true
 			}
 			for _, n := range []string{"n1", "n2"} {

@@ -15,7 +15,7 @@ func (t *tables) controls(node string) bool {
 	return ok && n.node.Status == api.NodeReady && !n.node.EngineDown()
 }
 
-func placeOf(n *api.Node) volume.Node { return volume.Node{ID: n.ID, Name: n.Name} }
+func eventNode(n *api.Node) volume.Node { return volume.Node{ID: n.ID, Name: n.Name} }
 
 // noteCopies updates the volumes to match a node's latest report. A node that is gone has no copies. restored is set
 // for the first report after a restore of the cluster.
@@ -36,11 +36,11 @@ func (s *state) noteCopies(node string, restored bool) {
 		}
 		trashed[v.ID] = append(trashed[v.ID], t.ID)
 		if isNew {
-			s.stepVolume(v, volume.Trashed{Node: placeOf(n), IDs: trashed[v.ID]})
+			s.stepVolume(v, volume.Trashed{Node: eventNode(n), IDs: trashed[v.ID]})
 		}
 	}
 	for _, v := range s.volumes.volumesOnNode(node, "") {
-		v = s.stepVolume(v, volume.Trashed{Node: placeOf(n), IDs: trashed[v.ID]})
+		v = s.stepVolume(v, volume.Trashed{Node: eventNode(n), IDs: trashed[v.ID]})
 		if !seen[v.ID] {
 			s.stepVolume(v, volume.Unseen{Node: node})
 		}
@@ -50,7 +50,7 @@ func (s *state) noteCopies(node string, restored bool) {
 
 func (s *state) noteCopy(n *api.Node, found *api.NodeVolume, restored bool) api.Volume {
 	v := s.volumeOf(n, found)
-	v = s.stepVolume(v, volume.Seen{Node: placeOf(n), Record: found.CopyRecord, Restored: s.hold.Copies,
+	v = s.stepVolume(v, volume.Seen{Node: eventNode(n), Record: found.CopyRecord, Restored: s.hold.Copies,
 		Trusted: s.Held() || (restored && !s.mayBeInUse(v.Home()))})
 	// The event may have made another node's copy the home. That copy may have been emptied since, so check it.
 	if home := v.Home(); home != nil && home.State == api.CopyCurrent {
@@ -58,7 +58,7 @@ func (s *state) noteCopy(n *api.Node, found *api.NodeVolume, restored bool) api.
 		held := at.node.Volume(v.Name)
 		emptied := held != nil && held.Emptied
 		if emptied && !slices.Contains(at.node.MovingVolumes, v.Name) {
-			v = s.stepVolume(v, volume.Seen{Node: placeOf(at.node), Record: held.CopyRecord})
+			v = s.stepVolume(v, volume.Seen{Node: eventNode(at.node), Record: held.CopyRecord})
 		}
 	}
 	if v.CopyOnNode(n.ID, api.CopyMissing) != nil {
@@ -166,7 +166,7 @@ func (s *state) takeCopy(n *api.Node, found *api.NodeVolume, isNew bool) {
 				sameMachine = isNew && c.NodeName == n.Name
 			}
 			if sameMachine {
-				s.stepVolume(v, volume.Rejoined{Copy: c, As: placeOf(n)})
+				s.stepVolume(v, volume.Rejoined{Copy: c, As: eventNode(n)})
 				s.forgetCopy(c.NodeID, n, found)
 				return
 			}

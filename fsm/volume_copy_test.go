@@ -23,7 +23,7 @@ func TestBindingFollowsARejoinedMachine(t *testing.T) {
 	rejoin := holder("n3", "host-n1", api.CopyRecord{ID: dataOn("n1").ID})
 	rejoin.Node.Address = testNode("n1").Address
 	c.ok(rejoin)
-	equal(t, "placement", c.try("db", 0, "n3"), "")
+	equal(t, "placement", c.tryPlacement("db", 0, "n3"), "")
 	equal(t, "its backup", c.m.Snapshot().VolumeBackups("n3", "data")[0].Size, 7)
 	c.ok(&RemoveNode{Node: "n1"})
 }
@@ -58,8 +58,8 @@ func TestMarkedCopyDoesNotStart(t *testing.T) {
 		c := boundCluster(t)
 		c.ok(holder("n1", "host-n1", r))
 		c.report(c.live("db")[0], api.PhaseComplete)
-		equal(t, "placement", c.try("db", 0, "n1"), code.New("data"))
-		c.losing(&ReleaseVolume{Node: "n1", Volume: "data"}, api.LossReleased)
+		equal(t, "placement", c.tryPlacement("db", 0, "n1"), code.New("data"))
+		c.applyExpectingLoss(&ReleaseVolume{Node: "n1", Volume: "data"}, api.LossReleased)
 	}
 }
 
@@ -82,5 +82,5 @@ func TestBindingFollowsARejoinedMachineWithANewerCopy(t *testing.T) {
 	rejoin := holder("n3", "host-n1", api.CopyRecord{ID: "newer", Replaces: []string{dataOn("n1").ID}})
 	rejoin.Node.Address = testNode("n1").Address
 	c.ok(rejoin)
-	equal(t, "placement", c.try("db", 0, "n3"), "")
+	equal(t, "placement", c.tryPlacement("db", 0, "n3"), "")
 }

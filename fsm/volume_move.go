@@ -36,7 +36,7 @@ func (s *state) beginMove(v api.Volume, m *api.VolumeMove) {
 	m.By, m.StartedAt = s.by, s.time()
 	m.Volume.Label = cmp.Or(v.VolumeLabel, m.Volume.Label)
 	s.putMove(m)
-	s.stepVolume(v, volume.Filling{Node: placeOf(to.node)})
+	s.stepVolume(v, volume.Filling{Node: eventNode(to.node)})
 }
 
 // switchCopies makes the incoming copy of a move or a restore the current one.
@@ -59,7 +59,7 @@ func (s *state) switchCopies(m *api.VolumeMove) {
 			s.stepVolume(other, volume.Unseen{Node: m.To})
 		}
 	}
-	s.stepVolume(v, volume.Switched{Node: placeOf(to.node), ID: found.ID})
+	s.stepVolume(v, volume.Switched{Node: eventNode(to.node), ID: found.ID})
 	if m.From != m.To {
 		s.noteCopies(m.From, false) // The old home may be gone.
 	}

@@ -8,7 +8,7 @@ import (
 	"cube/api/reason"
 )
 
-func (c *cluster) sharingNodes(ids ...string) {
+func (c *cluster) registerNodesWithNFS(ids ...string) {
 	for _, id := range ids {
 		n := testNode(id)
 		n.SharedDirectories = []api.SharedDirectory{{Name: "nfs", Path: "/mnt/nfs"}}
@@ -21,7 +21,7 @@ func (c *cluster) sharingNodes(ids ...string) {
 // needs the same lock.
 func lockedCluster(t failer) (*cluster, api.ID) {
 	c := newCluster(t)
-	c.sharingNodes("n1", "n2")
+	c.registerNodesWithNFS("n1", "n2")
 	for _, name := range []string{"db", "next"} {
 		j := testJob(name, api.JobService, 1)
 		j.Tasks[0].SharedMounts = []api.VolumeRequest{{Name: "nfs", Source: "nfs", Access: api.AccessSingleWriter}}
@@ -35,7 +35,7 @@ func lockedCluster(t failer) (*cluster, api.ID) {
 
 func writeLockStory(t failer) *cluster {
 	c, _ := lockedCluster(t)
-	c.losing(&ReleaseWriteLocks{Node: "n1"}, api.LossSecondWriter)
+	c.applyExpectingLoss(&ReleaseWriteLocks{Node: "n1"}, api.LossSecondWriter)
 	c.run("next", 1, "n2")
 	return c
 }
@@ -47,31 +47,32 @@ func TestWriteLockOutlivesItsNode(t *testing.T) {
 	if err := c.m.Restore(bytes.NewReader(persisted(t, c.m.Snapshot()))); err != nil {
 		t.Fatal(err)
 	}
-	equal(t, "before the release", c.try("next", 0, "n2"), locked)
-	c.losing(&ReleaseWriteLocks{Node: "n1"}, api.LossSecondWriter)
-	equal(t, "after the release", c.try("next", 0, "n2"), "")
+	equal(t, "before the release", c.tryPlacement("next", 0, "n2"), locked)
+	c.applyExpectingLoss(&ReleaseWriteLocks{Node: "n1"}, api.LossSecondWriter)
+	equal(t, "after the release", c.tryPlacement("next", 0, "n2"), "")
 	c.refused(api.CodeConflict, &ReleaseWriteLocks{Node: "n2"})
 }
 
-func TestLostWriterOnlyGoesOnWithItsLock(t *testing.T) {
+func TestLostWriterResumesOnlyIfItStillHoldsTheLock(t *testing.T) {
 	c, id := lockedCluster(t)
-	equal(t, "with the lock", c.returns(id, nil), api.PhaseRunning)
+	equal(t, "with the lock", c.reconnectWith(id, nil), api.PhaseRunning)
 	c.ok(&NodesDown{Nodes: []string{"n1"}})
-	c.consenting(&ReleaseWriteLocks{Node: "n1"})
-	equal(t, "without it", c.returns(id, nil), api.PhaseLost)
+	c.applyAcceptingLoss(&ReleaseWriteLocks{Node: "n1"})
+	equal(t, "without it", c.reconnectWith(id, nil), api.PhaseLost)
 }
 
-func TestRebuiltServersWaitForEveryNodeThatShares(t *testing.T) {
+func TestLockIsHeldAfterRestoreUntilAllSharingNodesRegister(t *testing.T) {
 	c, _ := lockedCluster(t)
 	c.ok(&RaiseEpoch{})
-	c.sharingNodes("n1")
+	c.registerNodesWithNFS("n1")
 	c.ok(&Resume{})
-	equal(t, "without n2", c.try("next", 0, "n1"), reason.WriteLocked.New("nfs", c.m.Snapshot().NodeName("n2")))
-	c.sharingNodes("n2")
-	equal(t, "with n2", c.try("next", 0, "n1"), "")
+	locked := reason.WriteLocked.New("nfs", c.m.Snapshot().NodeName("n2"))
+	equal(t, "without n2", c.tryPlacement("next", 0, "n1"), locked)
+	c.registerNodesWithNFS("n2")
+	equal(t, "with n2", c.tryPlacement("next", 0, "n1"), "")
 }
 
-func TestOnlyARejoinEndsTheLockOfAnotherNode(t *testing.T) {
+func TestLockIsReleasedOnlyIfNodeRejoinsWithSameDisk(t *testing.T) {
 	tests := []struct {
 		installation string
 		wantLocked   bool
@@ -87,7 +88,7 @@ func TestOnlyARejoinEndsTheLockOfAnotherNode(t *testing.T) {
 		n.SharedDirectories = []api.SharedDirectory{{Name: "nfs", Path: "/mnt/nfs"}}
 		n.Installation = test.installation
 		c.ok(&RegisterNode{Node: n, Ready: true})
-		locked := c.try("next", 0, "n2") != ""
+		locked := c.tryPlacement("next", 0, "n2") != ""
 		equal(t, "locked after a node with "+test.installation, locked, test.wantLocked)
 	}
 }
@@ -103,9 +104,9 @@ func TestWriterGetsALockWhenItsDirectoryBecomesShared(t *testing.T) {
 	next.Tasks[0].SharedMounts = mounts
 	c.register(db)
 	id := c.run("db", 1, "n1")[0]
-	c.sharingNodes("n1", "n2")
+	c.registerNodesWithNFS("n1", "n2")
 	c.register(next)
-	equal(t, "beside the writer", c.try("next", 0, "n2"), reason.WriteLocked.New("nfs", n.Name))
+	equal(t, "beside the writer", c.tryPlacement("next", 0, "n2"), reason.WriteLocked.New("nfs", n.Name))
 	c.report(id, api.PhaseFailed)
-	equal(t, "after it", c.try("next", 0, "n2"), "")
+	equal(t, "after it", c.tryPlacement("next", 0, "n2"), "")
 }
