@@ -16,7 +16,7 @@ import (
 // source is a node that is asked for its history.
 type source struct {
 	name           string
-	usage, traffic bool // what it may speak of
+	usage, traffic bool // which kinds of series to accept from it
 	silent         bool // it didn't answer
 }
 
@@ -43,7 +43,7 @@ type routeSeries struct {
 
 type routeSum struct {
 	rpc.Point
-	requests, errors float32 // a second
+	requests, errors float32 // per second
 }
 
 func newBuilder(now time.Time, last time.Duration) *builder {
@@ -116,7 +116,8 @@ func (b *builder) add(from source, h *rpc.History) {
 	}
 }
 
-// add merges one edge's traffic. While the edge was counting, no point means no requests, unless its history is full.
+// add merges one edge's traffic. The points in machine say when the edge was counting. If the route has no point at
+// such a time, it had no requests. That only holds if the history isn't full, because a full history drops series.
 func (r *routeSeries) add(machine, route []rpc.Point, full bool) {
 	traffic := map[int64]*rpc.Traffic{}
 	for _, p := range route {

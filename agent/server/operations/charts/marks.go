@@ -68,7 +68,8 @@ func (b *builder) markKills(u *usageSeries, events []api.ChartMark) {
 		if b.Step > 60 {
 			text += fmt.Sprintf(" within %d minutes of this time", b.Step/60)
 		}
-		// Only the step is known. A deployment in the same step is more likely the cause than the cure.
+		// The exact time of the kill within the step is unknown. A deployment in the same step has probably caused it,
+		// so don't put the mark before that deployment.
 		when := at
 		for _, m := range events {
 			if m.Kind == api.MarkDeployment && m.At < at+b.Step {

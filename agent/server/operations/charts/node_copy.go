@@ -37,7 +37,8 @@ func (s *Service) CopyHistory(ctx context.Context) error {
 				clear(copies)
 				break
 			}
-			copies[n.ID] = cmp.Or((*s.copies.Load())[n.ID], &nodeCopy{})
+			previous := *s.copies.Load()
+			copies[n.ID] = cmp.Or(previous[n.ID], &nodeCopy{})
 		}
 		s.copies.Store(&copies)
 		var group sync.WaitGroup
@@ -54,7 +55,8 @@ func (s *Service) update(ctx context.Context, node string, c *nodeCopy, limit in
 	servers := s.replica.Servers()
 	q := rpc.HistoryQuery{AllJobs: true, Last: min(time.Since(c.at), maxCatchUp) + 3*history.Interval}
 	for range servers {
-		if w, ok := s.dispatcher.WorkerVia(string(servers[c.server%len(servers)].ID), node); ok {
+		server := servers[c.server%len(servers)]
+		if w, ok := s.dispatcher.WorkerVia(string(server.ID), node); ok {
 			if h, err := s.ask(ctx, w, q); err == nil {
 				c.Add(s.replica.Time().Unix(), h.Series, limit)
 				c.at = time.Now()

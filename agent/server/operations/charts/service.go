@@ -103,8 +103,8 @@ func (s *Service) NodeCharts(ctx context.Context, id string, last time.Duration)
 	return s.collect(ctx, b, map[string]source{node.ID: {usage: true}}, rpc.HistoryQuery{Last: last})
 }
 
-// NodesOf returns the nodes that are known to have run the job since the given time. No other node gets a say in its
-// charts.
+// NodesOf returns the nodes that are known to have run the job since the given time. The job's charts only use the
+// usage that these nodes report.
 func NodesOf(snapshot *fsm.Snapshot, name string, since int64) []string {
 	jobs := []string{name}
 	snapshot.Launches().Each(name, func(run string) bool {
@@ -184,7 +184,8 @@ func (s *Service) ask(ctx context.Context, w rpc.Worker, q rpc.HistoryQuery) (*r
 		return nil, err
 	}
 	step := float64(history.Step(q.Last))
-	offset := int64(math.Round(float64(s.replica.Time().Unix()-h.Now)/step) * step)
+	skew := float64(s.replica.Time().Unix() - h.Now)
+	offset := int64(math.Round(skew/step) * step) // Points must stay on multiples of the step.
 	for _, series := range h.Series {
 		for i := range series.Points {
 			series.Points[i].At += offset

@@ -135,9 +135,10 @@ func checkNodeNames(f *Facts, found *findings) {
 // checkBackups only checks that backups are configured. The cluster status reports failed and overdue backups.
 func checkBackups(f *Facts, found *findings) {
 	if len(f.Status.Backups) == 0 {
-		found.add(warning("No backups are configured",
+		none := warning("No backups are configured",
 			"If the servers' disks are lost, all jobs, secrets and certificates are lost with them.",
-			`Add backup { to = "DIRECTORY" } to the cluster's settings, with 'cube settings apply'. Then save the output of 'cube operator recovery-key'.`), "", "")
+			`Add backup { to = "DIRECTORY" } to the cluster's settings, with 'cube settings apply'. Then save the output of 'cube operator recovery-key'.`)
+		found.add(none, "", "")
 	}
 }
 
@@ -175,13 +176,14 @@ func checkNodeLoss(f *Facts, found *findings) {
 	}
 	for _, n := range loss.Critical {
 		if n.Lacks.Kind == api.FilterVolumeData {
-			if !slices.ContainsFunc(f.Data, func(d api.VolumeData) bool { return d.NodeID == n.ID && d.Job != "" }) {
+			isJobDataOnNode := func(d api.VolumeData) bool { return d.NodeID == n.ID && d.Job != "" }
+			if !slices.ContainsFunc(f.Data, isJobDataOnNode) { // Otherwise, checkDataLoss has covered the node.
 				volume := "a volume"
 				if n.Lacks.Name != "" {
 					volume = "volume " + n.Lacks.Name
 				}
-				found.add(boundInstance("Add backup {} to the volume block (in a Compose file, backups under x-cube), or have the program replicate its data."),
-					n.Name, "%s keeps its data in %s", n.Instance, volume)
+				bound := boundInstance("Add backup {} to the volume block (in a Compose file, backups under x-cube), or have the program replicate its data.")
+				found.add(bound, n.Name, "%s keeps its data in %s", n.Instance, volume)
 			}
 			continue
 		}
@@ -199,11 +201,12 @@ func checkNodeLoss(f *Facts, found *findings) {
 			api.FilterShared:
 			node = "a node that meets the task's requirement (" + wording.Filter(n.Lacks) + ")"
 		}
-		found.add(warning("Not enough capacity to survive a node failure",
+		shortID := shellWord(fmt.Sprintf("%.8s", n.ID), "NODE")
+		noCapacity := warning("Not enough capacity to survive a node failure",
 			"If the node fails, some of its instances can't run anywhere else.",
 			fmt.Sprintf("Add %s with 'cube node invite'. To see what is missing, run 'cube sim node-down %s'.",
-				node, shellWord(fmt.Sprintf("%.8s", n.ID), "NODE"))),
-			n.Name, "instances that would not fit: %d, such as %s", n.Missing, n.Instance)
+				node, shortID))
+		found.add(noCapacity, n.Name, "instances that would not fit: %d, such as %s", n.Missing, n.Instance)
 	}
 }
 
@@ -215,8 +218,8 @@ func checkSingleEdge(f *Facts, found *findings) {
 		}
 	}
 	if f.Routed && len(edges) == 1 && len(f.Nodes) > 1 {
-		found.add(warning("Only one edge node", "If the node fails, all routes become unreachable from outside.",
-			"Run 'cube node edge' for a second node, and add its address to your DNS records or load balancer."),
-			edges[0], "")
+		single := warning("Only one edge node", "If the node fails, all routes become unreachable from outside.",
+			"Run 'cube node edge' for a second node, and add its address to your DNS records or load balancer.")
+		found.add(single, edges[0], "")
 	}
 }

@@ -156,7 +156,8 @@ func checkMovedTags(f *Facts, found *findings) {
 	}
 }
 
-// checkImageCopies compares the images that have no digest. Unlike the status, it includes those that don't run yet.
+// checkImageCopies compares the nodes' copies of each image that has no digest. Unlike the cluster status, it includes
+// copies that don't run yet.
 func checkImageCopies(f *Facts, found *findings) {
 	mixed := warning("Different images have the same name", "The instances of one version may run different code.",
 		wording.MixedImagesHint)

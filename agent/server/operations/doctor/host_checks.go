@@ -44,12 +44,14 @@ func checkOpenFiles(f *Facts, found *findings) {
 func checkFileLimit(f *Facts, found *findings) {
 	for _, m := range f.agents() {
 		need := uint64(minFileLimit)
-		if m.Node == nil {
+		isServer := m.Node == nil
+		if isServer {
 			need = max(need, 2*uint64(len(f.Nodes))) // all nodes may connect to one server
 		}
 		if limit := m.Facts.Files.Total; limit > 0 && limit < need {
-			found.add(warning("Open file limit is low", "The agent can run out of file descriptors under load.",
-				raiseFileLimit(m)), m.Name, "the limit is %d (should be at least %d)", limit, need)
+			low := warning("Open file limit is low", "The agent can run out of file descriptors under load.",
+				raiseFileLimit(m))
+			found.add(low, m.Name, "the limit is %d (should be at least %d)", limit, need)
 		}
 	}
 }

@@ -16,13 +16,14 @@ func checkVoters(f *Facts, found *findings) {
 	voters := f.Status.Voters
 	switch {
 	case voters == 1:
-		found.add(warning("Only one server", "If the server fails, nothing can be changed or rescheduled.",
-			"Run three servers. "+addServer), "", "")
+		single := warning("Only one server", "If the server fails, nothing can be changed or rescheduled.",
+			"Run three servers. "+addServer)
+		found.add(single, "", "")
 	case voters > 0 && voters%2 == 0:
-		found.add(warning("Even number of servers",
+		even := warning("Even number of servers",
 			"The extra server doesn't improve fault tolerance and adds another point of failure.",
-			"Run three or five servers. "+addServer+" To remove one, run 'cube node remove -only server NAME'."),
-			"", "%d servers, failure tolerance: %d", voters, (voters-1)/2)
+			"Run three or five servers. "+addServer+" To remove one, run 'cube node remove -only server NAME'.")
+		found.add(even, "", "%d servers, failure tolerance: %d", voters, (voters-1)/2)
 	}
 }
 
@@ -63,8 +64,8 @@ func checkServerNetwork(f *Facts, found *findings) {
 	}
 }
 
-// checkSharedStores finds the stores that would stop working under another leader. The leader's own failures are
-// problems already.
+// checkSharedStores finds the stores that would stop working under another leader. It skips a store that fails on
+// the leader, because the cluster status already reports that.
 func checkSharedStores(f *Facts, found *findings) {
 	const fix = "Mount the same disk at that path on every server, or use a bucket with access_key_id."
 	unusable := failure("Server can't use a backup store", "Backups end when this server becomes the leader.", fix)

@@ -10,9 +10,10 @@ func editUnit(m *Machine, setting string) string {
 func checkKillMode(f *Facts, found *findings) {
 	for _, m := range responding(f.Nodes) {
 		if mode := m.Facts.Unit.KillMode; mode == "control-group" || mode == "mixed" {
-			found.add(warning("Restarting the agent interrupts traffic",
+			interrupts := warning("Restarting the agent interrupts traffic",
 				"When the agent stops, systemd also kills the edge process and all raw_exec instances.",
-				editUnit(m, "KillMode=process")), m.Name, "KillMode=%s", mode)
+				editUnit(m, "KillMode=process"))
+			found.add(interrupts, m.Name, "KillMode=%s", mode)
 		}
 	}
 }
@@ -20,12 +21,14 @@ func checkKillMode(f *Facts, found *findings) {
 func checkAutostart(f *Facts, found *findings) {
 	for _, m := range f.agents() {
 		if m.Facts.Unit.Restart == "no" {
-			found.add(warning("Agent won't restart after a crash", "The agent must be started manually.",
-				editUnit(m, "Restart=on-failure")), m.Name, "Restart=no")
+			noRestart := warning("Agent won't restart after a crash", "The agent must be started manually.",
+				editUnit(m, "Restart=on-failure"))
+			found.add(noRestart, m.Name, "Restart=no")
 		}
 		if m.Facts.Unit.UnitFileState == "disabled" {
-			found.add(warning("Agent won't start after a reboot", "The agent must be started manually.",
-				"Run 'systemctl enable "+unitName(m)+"'."), m.Name, "the unit is disabled")
+			disabled := warning("Agent won't start after a reboot", "The agent must be started manually.",
+				"Run 'systemctl enable "+unitName(m)+"'.")
+			found.add(disabled, m.Name, "the unit is disabled")
 		}
 	}
 }

@@ -22,8 +22,8 @@ func checkTunnels(f *Facts, found *findings) {
 		from := callers[m.Node.Network.Address]
 		if len(from) > 0 && m.Node.Attributes[api.AttributeTunnelTrouble] == "" {
 			p := wording.BlockedTunnelProblem(m.Node, from)
-			found.add(failure(p.Summary, "Tasks on these nodes can't reach each other.", p.Hint), m.Name,
-				"%s", p.Reason)
+			blocked := failure(p.Summary, "Tasks on these nodes can't reach each other.", p.Hint)
+			found.add(blocked, m.Name, "%s", p.Reason)
 		}
 	}
 	checkLargePackets(f, found)
@@ -36,9 +36,10 @@ func checkLargePackets(f *Facts, found *findings) {
 	}
 	for _, m := range responding(f.Nodes) {
 		for _, path := range m.Facts.SmallPaths {
-			found.add(failure("The network drops large packets", "Tasks on these nodes connect, and then hang.",
-				"On both machines, lower the MTU of the interface between them to the size that arrives: 'ip link set INTERFACE mtu SIZE'. Put it in their network settings too. Cube follows without a restart."),
-				m.Name, "packets of %d bytes get to %s and back, but larger ones are lost", path.MTU, names[path.Peer])
+			dropped := failure("The network drops large packets", "Tasks on these nodes connect, and then hang.",
+				"On both machines, lower the MTU of the interface between them to the size that arrives: 'ip link set INTERFACE mtu SIZE'. Put it in their network settings too. Cube follows without a restart.")
+			found.add(dropped, m.Name, "packets of %d bytes get to %s and back, but larger ones are lost",
+				path.MTU, names[path.Peer])
 		}
 	}
 }
@@ -46,7 +47,8 @@ func checkLargePackets(f *Facts, found *findings) {
 func checkEncryption(f *Facts, found *findings) {
 	const summary = "Traffic between nodes is not encrypted"
 	const reason = "Anyone on the network between the machines can read and change your tasks' traffic."
-	if !slices.ContainsFunc(f.Nodes, func(m Machine) bool { return m.Node.Address != f.Nodes[0].Node.Address }) {
+	onOtherMachine := func(m Machine) bool { return m.Node.Address != f.Nodes[0].Node.Address }
+	if !slices.ContainsFunc(f.Nodes, onOtherMachine) {
 		return
 	}
 	for _, m := range f.Nodes {

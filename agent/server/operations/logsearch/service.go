@@ -25,10 +25,12 @@ import (
 const (
 	maxNodes             = 100 // that one search asks
 	maxSearchesPerCaller = 4
-	memoryPerSearch      = 512 << 20        // of the machine. A tail takes up to 16 MiB, here and on each node.
-	maxNotices           = 20               // from one node
-	answerWait           = 15 * time.Second // until a node confirms that it is searching
-	lineWait             = 2 * time.Minute  // for a node's next line, during which the other nodes' lines wait too
+	// The server allows one search for each memoryPerSearch of the machine's memory. A tail takes up to 16 MiB, here
+	// and on each node.
+	memoryPerSearch = 512 << 20
+	maxNotices      = 20               // from one node
+	answerWait      = 15 * time.Second // until a node confirms that it is searching
+	lineWait        = 2 * time.Minute  // for a node's next line, during which the other nodes' lines wait too
 )
 
 // Service implements api.LogSearcher. It is safe for concurrent use.
@@ -80,9 +82,11 @@ func (s *Service) SearchLogs(ctx context.Context, name string, q api.LogSearch) 
 			return
 		}
 		defer s.searches.Release(who, 1)
-		if !complete && !yield(logmerge.NoticeGap.Entry(
-			"lines may be missing: the cluster is large, so only %d of the job's recent nodes were asked", len(nodes))) {
-			return
+		if !complete {
+			gap := logmerge.NoticeGap.Entry("lines may be missing: the cluster is large, so only %d of the job's recent nodes were asked", len(nodes))
+			if !yield(gap) {
+				return
+			}
 		}
 		parts := make([]logmerge.Found, len(nodes))
 		var asking sync.WaitGroup
@@ -96,8 +100,12 @@ func (s *Service) SearchLogs(ctx context.Context, name string, q api.LogSearch) 
 
 // checkNames keeps a misspelled name from looking like a search without matches.
 func checkNames(job *api.Job, q api.LogSearch) error {
-	if _, err := (&api.JobStatus{Job: job}).OnlyTask(q.Task); err != nil || q.Part == "" {
+	status := &api.JobStatus{Job: job}
+	if _, err := status.OnlyTask(q.Task); err != nil {
 		return err
+	}
+	if q.Part == "" {
+		return nil
 	}
 	for _, t := range job.Tasks {
 		for i := range t.Parts {

@@ -16,7 +16,7 @@ const (
 	reconnectTime = 10 * time.Second
 	// maxSiteDelay limits the announceDelay of any problem that keeps a site down.
 	maxSiteDelay = 5 * time.Minute
-	// aftermath is how long after a message further consequences are expected, and no news.
+	// For aftermath after a message about a problem, its new consequences are expected and get no message.
 	aftermath = 5 * time.Minute
 	// recoveryTime is how long a consequence may outlast its cause before it is announced as a problem of its own.
 	recoveryTime = 2 * time.Minute
@@ -31,7 +31,8 @@ const (
 	// After burst messages from one namespace, its problems are collected and sent every stormPace.
 	burst     = 5
 	stormPace = time.Minute
-	// maxBacklog is how many messages may wait for a webhook. What is still open when it works again is sent then.
+	// maxBacklog is how many messages may wait for a webhook. Further problems are announced when the webhook works
+	// again, if they are still open.
 	maxBacklog = 20
 )
 
@@ -42,11 +43,11 @@ func announceDelay(p *api.Problem) time.Duration {
 		switch p.Kind {
 		case api.KindNotPlaced, api.KindUnhealthy, api.KindCertificate, api.KindTunnel, api.KindNoEdge,
 			api.KindWaiting, api.KindRestarted, api.KindSlowStart:
-			return 30 * time.Second // An update waits for room, or an agent restarts.
+			return 30 * time.Second // These appear briefly while an update waits for capacity, or an agent restarts.
 		case api.KindNodeDisconnected:
 			return time.Minute
 		case "fsync", "memory", "clock", "server-network":
-			return 90 * time.Second // It takes a second measurement.
+			return 90 * time.Second // Wait for the next round of checks to confirm it.
 		}
 		return 0
 	}
@@ -54,7 +55,7 @@ func announceDelay(p *api.Problem) time.Duration {
 	case api.KindBackupFailed, api.KindBackupGap, api.KindStartedEmpty, api.KindDiskLow:
 		return 0
 	case api.KindSpareCopy:
-		return 10 * time.Second // A restore makes one for a moment.
+		return 10 * time.Second // A restore briefly leaves a spare copy.
 	case api.KindServerDown:
 		return 45 * time.Second // Its node is marked as down before that, and then they are one problem.
 	case api.KindRestarted, api.KindSlowStart, api.KindWaiting, api.KindRefused, api.KindRunMissed,
@@ -85,7 +86,7 @@ type announcer struct {
 	webhook  Webhook
 	causes   map[string]explanation // by the ID of a consequence
 	absences map[string]time.Time   // by ID: since when a flapping problem has been away
-	paces    map[string]time.Time   // by source: when its burst is whole again
+	paces    map[string]time.Time   // by source: when it may send a full burst again
 }
 
 // explanation is the cause that a problem last had.
@@ -170,7 +171,7 @@ func (a *announcer) withoutRecovering(list []api.Problem, now time.Time) (rest [
 			continue
 		}
 		rest = append(rest, p)
-		if !p.Planned && !isDue(&p, now) { // A cause that nobody has heard of explains nothing.
+		if !p.Planned && !isDue(&p, now) { // Don't hide consequences behind a cause that isn't announced yet.
 			continue
 		}
 		for _, c := range p.Consequences {
@@ -221,7 +222,9 @@ func recordAfter(old *model.ProblemRecord, p *api.Problem, now time.Time) (r mod
 	isLate := now.Sub(old.ToldAt) >= aftermath
 	told := setOf(r.Told, old.Told)
 	if p.Kind == api.KindNodeDown && now.Sub(old.ToldAt) >= calmTime {
-		told = r.Told // A node can be down for weeks. What has recovered from that is news if it fails again.
+		// A node can be down for weeks. Forget the facts that no longer hold, so that they are announced if they
+		// return.
+		told = r.Told
 	}
 	hasLateConsequence := isLate && slices.ContainsFunc(consequences, isNew)
 	isNews = slices.ContainsFunc(urgent, isNew) || hasLateConsequence
@@ -234,7 +237,8 @@ func recordAfter(old *model.ProblemRecord, p *api.Problem, now time.Time) (r mod
 	return r, isNews
 }
 
-// ended returns the announced problems that are over. It adds what else changes about the records to change.
+// ended returns the announced problems that are over. It also updates change: it deletes expired records, and counts
+// each return of a flapping problem.
 func (a *announcer) ended(s *fsm.Snapshot, change *fsm.RecordProblems, lasts func(id string) bool,
 	now time.Time) (ended []news) {
 	for _, old := range s.ProblemRecords() {
@@ -261,7 +265,8 @@ func (a *announcer) ended(s *fsm.Snapshot, change *fsm.RecordProblems, lasts fun
 			r.Told = nil
 			r.ToldAt = now.UTC()
 			p := api.Problem{Kind: r.Kind, Object: r.Object, Name: r.Name, Summary: r.Summary, Since: r.Since}
-			if isOfNode := r.Object == api.ProblemNode && r.NodeID != ""; isOfNode && s.Node(r.NodeID) == nil {
+			isOfNode := r.Object == api.ProblemNode && r.NodeID != ""
+			if isOfNode && s.Node(r.NodeID) == nil {
 				p.Reason = wording.NodeRemoved
 			}
 			ended = append(ended, news{p, r})
@@ -270,7 +275,9 @@ func (a *announcer) ended(s *fsm.Snapshot, change *fsm.RecordProblems, lasts fun
 	return ended
 }
 
-// source keeps namespaces from delaying each other or the machines, and anything from delaying an error.
+// source returns the key of the rate limit that the message counts toward. Each namespace and severity has its own
+// limit. So a namespace can't delay the messages about other namespaces or machines, and a warning can't delay an
+// error.
 func (n *news) source() string {
 	if n.record.Ended {
 		return stateResolved
@@ -278,21 +285,24 @@ func (n *news) source() string {
 	return string(n.record.Severity) + "/" + string(api.RootNamespace(n.record.Namespace))
 }
 
-// send adds messages about problems that have all opened, or all ended. Those that have to wait come up again.
+// send adds messages about problems that have all opened, or all ended. It skips the problems whose source has
+// used up its burst. A later call to next finds them again.
 func (a *announcer) send(change *fsm.RecordProblems, all []news, now time.Time) {
 	maps.DeleteFunc(a.paces, func(_ string, at time.Time) bool { return !at.After(now) })
-	all = slices.DeleteFunc(all, func(n news) bool { return a.paces[n.source()].Sub(now) > (burst-1)*stormPace })
+	burstUsedUp := func(n news) bool { return a.paces[n.source()].Sub(now) > (burst-1)*stormPace }
+	all = slices.DeleteFunc(all, burstUsedUp)
 	all = all[:min(len(all), maxListed)]
 	var problems []api.Problem
 	var records []model.ProblemRecord
-	debts := map[string]int{}
+	counts := map[string]int{} // by source
 	for _, n := range all {
 		problems = append(problems, n.problem)
 		records = append(records, n.record)
-		debts[n.source()]++
+		counts[n.source()]++
 	}
 	inStorm := false
-	for source, n := range debts {
+	for source, n := range counts {
+		// Each problem adds stormPace to the time until its source has a full burst again.
 		debt := max(0, a.paces[source].Sub(now)) + time.Duration(n)*stormPace
 		inStorm = inStorm || debt > burst*stormPace
 		a.paces[source] = now.Add(min(debt, burst*stormPace))

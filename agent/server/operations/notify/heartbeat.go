@@ -24,11 +24,11 @@ var (
 	errNotLooking = errors.New("it is held back, because the leader has not looked for problems for ten minutes")
 )
 
-// heartbeat calls a URL for as long as silence means that all is well: the leader can write, it looks for problems, and
-// its urgent messages arrive. It is safe for concurrent use.
+// heartbeat calls a URL regularly while the cluster is able to report errors: the leader can write, it looks for
+// problems, and its urgent messages arrive. It is safe for concurrent use.
 type heartbeat struct {
 	leader   *Leader
-	settings *api.Heartbeat // if nil, it only gives the signs of life from which an outage is measured
+	settings *api.Heartbeat // if nil, run calls no URL, but still commits fsm.RecordSignOfLife
 	changed  signal.Broadcast
 
 	mu      sync.Mutex
@@ -121,8 +121,13 @@ func hasUnheardError(s *fsm.Snapshot, open []api.Problem, now time.Time) bool {
 	if !isUncovered("") {
 		return false
 	}
-	isLost := func(w Webhook) bool { return len(w.Namespaces) == 0 || slices.ContainsFunc(w.Namespaces, isUncovered) }
-	return slices.ContainsFunc(stuck, isLost) || slices.ContainsFunc(open, func(p api.Problem) bool {
+	hasNoStandIn := func(w Webhook) bool {
+		return len(w.Namespaces) == 0 || slices.ContainsFunc(w.Namespaces, isUncovered)
+	}
+	if slices.ContainsFunc(stuck, hasNoStandIn) {
+		return true
+	}
+	return slices.ContainsFunc(open, func(p api.Problem) bool {
 		isOld := p.Severity == api.SeverityError && !p.Planned && now.Sub(p.Since) >= maxUnheard
 		return isOld && isUncovered(p.Namespace())
 	})

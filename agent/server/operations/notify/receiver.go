@@ -63,7 +63,8 @@ func (r *receiver) run(ctx context.Context) error {
 		recovered := r.recovered.Wait()
 		next := r.webhook.next(cursor, r.leader.Machine.Snapshot(), r.leader.Now())
 		if next.body != nil {
-			if err := r.deliver(ctx, next.body); err != nil && !errors.Is(err, errDiscarded) {
+			err := r.deliver(ctx, next.body)
+			if err != nil && !errors.Is(err, errDiscarded) {
 				throttled, _ := errors.AsType[throttledError](err)
 				signal.Wait(ctx, recovered, time.Now().Add(max(delay, throttled.wait)))
 				delay = backoff.Next(firstRetry, maxRetry, delay)
@@ -92,7 +93,8 @@ func (r *receiver) run(ctx context.Context) error {
 func (r *receiver) deliver(ctx context.Context, body *message) error {
 	err := r.endpoint.post(ctx, r.leader.Dial, body)
 	if _, rejected := errors.AsType[rejectedError](err); rejected {
-		if r.endpoint.post(ctx, r.leader.Dial, rejectedMessage(body)) == nil {
+		minimalErr := r.endpoint.post(ctx, r.leader.Dial, rejectedMessage(body))
+		if minimalErr == nil {
 			err = fmt.Errorf("%w: %w", err, errDiscarded)
 		} else {
 			err = fmt.Errorf("%w: the receiver also refused a minimal message, so the URL may be wrong", err)

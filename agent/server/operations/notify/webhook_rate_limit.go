@@ -98,14 +98,15 @@ func (w Webhook) next(c fsm.NotifyCursor, s *fsm.Snapshot, now time.Time) step {
 			c.WindowEnd, c.Sent = now.Add(rateWindow).UnixNano(), nil
 		}
 		limits := limitsOf(n)
-		if !slices.ContainsFunc(limits, func(l rateLimit) bool { return c.Sent[l.key()] >= l.messages }) {
+		reached := func(l rateLimit) bool { return c.Sent[l.key()] >= l.messages }
+		if !slices.ContainsFunc(limits, reached) {
 			return countedStep(eventMessage(s, n), c, limits)
 		}
 		suppressed[n.Event] += int(n.Entry.Count)
 		c.Suppressed = suppressed
 	}
 	if needsSummary(c) {
-		// The window may be over already if the loop has found a gap.
+		// The window may be over already if the loop has found a gap. Never return 0, which means "wait indefinitely".
 		return step{cursor: c, wait: max(time.Unix(0, c.WindowEnd).Sub(now), time.Nanosecond)}
 	}
 	return step{cursor: c}

@@ -12,7 +12,8 @@ import (
 	"cube/internal/model"
 )
 
-// detectionLag is how much later Cube may notice a cause than its consequence. What is older has another cause.
+// detectionLag is how much later Cube may notice a cause than its consequence. If a problem began even earlier, it
+// has another cause.
 const detectionLag = time.Minute
 
 // causes relates problems to each other. It only follows what the state says: where instances and their data are, which
@@ -32,8 +33,8 @@ type causes struct {
 // taskState sums up a task's instances.
 type taskState struct {
 	serves  bool         // at least one is healthy, or has done its work
-	machine *api.Problem // keeps one from running
-	volume  *api.Problem // likewise
+	machine *api.Problem // the problem of a machine that keeps an instance from running
+	volume  *api.Problem // the problem of a volume that keeps an instance from running
 }
 
 // groupByCause returns the problems that don't follow from another, with the rest as their consequences. It modifies
@@ -117,8 +118,8 @@ func latest(a, b *api.Problem) *api.Problem {
 	return a
 }
 
-// rootOf follows the causes of a problem. That ends, because they only lead from routes to tasks, along depends_on, to
-// volumes, and to machines.
+// rootOf returns the first cause of a problem, or the problem itself. Causes can't form a cycle: they only lead from
+// routes to tasks, along depends_on, to volumes, and to machines.
 func (c *causes) rootOf(p *api.Problem) *api.Problem {
 	cause := c.causeOf(p)
 	if cause == nil {
@@ -152,9 +153,9 @@ func (c *causes) causeOf(p *api.Problem) *api.Problem {
 		return c.state(p.Name, p.Task).volume
 	case api.KindCrashing, api.KindRestarted, api.KindUnhealthy:
 		return c.dependencyOf(p.Name, p.Task)
-	case api.KindRefused: // A failure of its task quotes it.
+	case api.KindRefused: // If the task fails, that problem already includes the refusal.
 		return cmp.Or(c.failureOf(p.Name, p.Task), c.dependencyOf(p.Name, p.Task))
-	case api.KindUpdateFailed: // So do those of the job's tasks.
+	case api.KindUpdateFailed: // If one of the job's tasks fails, that problem explains the failed update.
 		return c.failureOf(p.Name, "")
 	case api.KindRouteFailing:
 		return cmp.Or(c.lastEdge, c.outageOf(p.Name, p.Task), c.dependencyOf(p.Name, p.Task))
@@ -296,7 +297,7 @@ func (c *causes) machineOf(row *model.AllocationRow) *api.Problem {
 	case row.Phase == api.PhaseComplete:
 		return nil
 	case machine != nil && machine.Kind != api.KindNodeUnhealthy && !c.isStillUp(machine):
-		// That includes the time just after a reboot, because its callers take longer to recover than the instance.
+		// This also applies just after a reboot. The instance may be healthy again, but its callers recover later.
 		return machine
 	case healthy || ownFault:
 		return nil
@@ -352,7 +353,7 @@ func (c *causes) addSites(reader *api.Permissions, all []api.Problem) {
 
 // addSite lists a site under its cause, if it suffers. reported is the edges' report about its task, or nil.
 func (c *causes) addSite(lists map[*api.Problem]*siteLists, site api.RouteClaim, reported *api.Problem) {
-	of := func(p *api.Problem) *siteLists {
+	listsOf := func(p *api.Problem) *siteLists {
 		root := c.rootOf(p)
 		lists[root] = cmp.Or(lists[root], &siteLists{})
 		return lists[root]
@@ -360,15 +361,18 @@ func (c *causes) addSite(lists map[*api.Problem]*siteLists, site api.RouteClaim,
 	failures := c.RouteFailures(site.Job)
 	i := slices.IndexFunc(failures, func(f api.RouteFailure) bool { return f.Route == site.Name })
 	if i >= 0 && reported != nil {
-		if l := of(reported); failures[i].Down {
+		l := listsOf(reported)
+		if failures[i].Down {
 			l.down = append(l.down, site.Name)
 		} else {
 			l.failing = append(l.failing, site.Name)
 		}
 	} else if p := cmp.Or(c.lastEdge, c.outageOf(site.Job, site.Task)); c.stopsInstances(p) {
-		of(p).down = append(of(p).down, site.Name)
+		l := listsOf(p)
+		l.down = append(l.down, site.Name)
 	} else if p := c.dependencyOf(site.Job, site.Task); c.stopsInstances(p) {
-		of(p).lacking = append(of(p).lacking, site.Name)
+		l := listsOf(p)
+		l.lacking = append(l.lacking, site.Name)
 	}
 }
 

@@ -40,7 +40,9 @@ func (s *Service) ClusterStatus(ctx context.Context, q api.Query) (*api.ClusterS
 
 // summary returns the status without the problems, and the state that it describes.
 func (s *Service) summary(ctx context.Context, q api.Query) (*api.ClusterStatus, *fsm.Snapshot, api.ReadMeta, error) {
-	q.Wait = min(cmp.Or(q.Wait, statusRefresh), statusRefresh)
+	if q.Wait == 0 || q.Wait > statusRefresh {
+		q.Wait = statusRefresh
+	}
 	snapshot, meta, err := replica.Read(ctx, s.replica, q, replica.Lookup[*fsm.Snapshot]{
 		Keys: replica.StaticKeys(fsm.WatchKey{Table: fsm.TableAny}),
 		Get:  func(snapshot *fsm.Snapshot) (*fsm.Snapshot, error) { return snapshot, nil },
@@ -66,7 +68,8 @@ func (s *Service) summary(ctx context.Context, q api.Query) (*api.ClusterStatus,
 	return out, snapshot, meta, nil
 }
 
-// connected returns a function that reports whether a node has a session. Only the leader knows of any that hasn't.
+// connected returns a function that reports whether a node has a session. Only the leader knows all sessions.
+// On another server, the function always returns true.
 func (s *Service) connected() func(node string) bool {
 	l := s.replica.Leadership()
 	if l == nil {
@@ -99,7 +102,8 @@ func (s *Service) addServers(ctx context.Context, out *api.ClusterStatus) {
 	out.Spare = max(0, out.Healthy-out.Voters/2-1)
 }
 
-// keepLowDisks remembers the disks of the servers that no longer answer, perhaps because of those disks.
+// keepLowDisks copies the last known LowDisk to each unhealthy server that reports none. A full disk may be the reason
+// why the server no longer answers.
 func keepLowDisks(servers, before []api.ServerStatus) {
 	for i, s := range servers {
 		if s.Healthy || s.LowDisk.Level != "" {

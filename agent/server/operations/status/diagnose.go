@@ -60,7 +60,7 @@ func (s *Service) Diagnose(ctx context.Context, r api.DoctorRequest) (*api.Docto
 		return nil, ctx.Err()
 	}
 	if l := s.replica.Leadership(); l != nil {
-		// The facts only have the tokens that the caller may see.
+		// The facts only have the tokens that the caller may see. Without them, keep the earlier findings about tokens.
 		s.tracker.Get(l).checks.record(snapshot, facts, func(check string) bool {
 			if !selects(check) {
 				return false

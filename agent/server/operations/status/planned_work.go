@@ -14,12 +14,13 @@ const (
 	manualWork = time.Hour
 	// startupTime is how long instances have to come back after a planned reboot, or in a stop-first update.
 	startupTime = 2 * time.Minute
-	// serverRestart is how long a server may be away after it was stopped in good order. Servers can't be drained, so
-	// this is all that announces their reboot.
+	// serverRestart is how long a server may be away after a clean shutdown. Servers can't be drained, so a clean
+	// shutdown is the only sign that a reboot is planned.
 	serverRestart = 3 * time.Minute
 )
 
-// isPlanned reports whether a problem is expected of work that a user has begun, and that has not overrun.
+// isPlanned reports whether a problem is an expected effect of work that a user has begun. It returns false once that
+// work takes too long.
 func isPlanned(s *fsm.Snapshot, p *api.Problem, now time.Time) bool {
 	age := now.Sub(cmp.Or(p.Since, now))
 	switch n := s.Node(p.NodeID); p.Kind {
@@ -58,7 +59,7 @@ func movesVolume(s *fsm.Snapshot, job string) bool {
 }
 
 // isBetweenVersions reports whether a job's routes only fail because its deployment has had no healthy instance.
-// The edges take a moment to see the end of that.
+// That includes a deployment that has succeeded since the problem began, because the edges notice it with a delay.
 func isBetweenVersions(s *fsm.Snapshot, job string, since time.Time) bool {
 	d := s.Deployment(job)
 	if d == nil {
@@ -94,7 +95,8 @@ func isPlannedReboot(s *fsm.Snapshot, p *api.Problem) bool {
 	return n.Drain == nil || n.Drain.Reboot
 }
 
-// expectsReboot is false for a drain that was forgotten, which must not excuse a crash days later.
+// expectsReboot reports whether a reboot was announced for the node at most manualWork before the given time. The
+// limit keeps a forgotten drain from hiding a crash days later.
 func expectsReboot(n *api.Node, at time.Time) bool {
 	return n.AwaitsReboot() && !at.Before(n.Drain.StartedAt) && at.Sub(n.Drain.StartedAt) < manualWork
 }

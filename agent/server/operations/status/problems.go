@@ -49,7 +49,8 @@ func (s *Service) collect(ctx context.Context, snapshot *fsm.Snapshot, servers *
 	seen := map[string]int{}
 	for i := range all {
 		x := &all[i]
-		x.ID = cmp.Or(x.ID, strings.TrimRight(x.Kind+"/"+x.Name+"/"+cmp.Or(x.Task, x.NodeID), "/"))
+		defaultID := x.Kind + "/" + x.Name + "/" + cmp.Or(x.Task, x.NodeID)
+		x.ID = cmp.Or(x.ID, strings.TrimRight(defaultID, "/"))
 		seen[x.ID]++
 		if n := seen[x.ID]; n > 1 {
 			x.ID += fmt.Sprint("/", n)
@@ -78,9 +79,10 @@ func (s *Service) arrange(ctx context.Context, snapshot *fsm.Snapshot, all []api
 	objects := []api.ProblemObject{api.ProblemServer, api.ProblemNode, api.ProblemVolume, api.ProblemJob,
 		api.ProblemRoute, api.ProblemNamespace, api.ProblemToken}
 	slices.SortStableFunc(list, func(a, b api.Problem) int {
-		return cmp.Or(cmp.Compare(a.Severity, b.Severity),
-			slices.Index(objects, a.Object)-slices.Index(objects, b.Object),
-			min(1, len(b.Sites))-min(1, len(a.Sites)))
+		bySeverity := cmp.Compare(a.Severity, b.Severity)
+		byObject := slices.Index(objects, a.Object) - slices.Index(objects, b.Object)
+		withSitesFirst := min(1, len(b.Sites)) - min(1, len(a.Sites))
+		return cmp.Or(bySeverity, byObject, withSitesFirst)
 	})
 	return list
 }
@@ -125,7 +127,8 @@ func (s *Service) serverProblems(snapshot *fsm.Snapshot, c *api.ClusterStatus) (
 		isSame := func(d api.LowDisk) bool { return d.Mount == disk.Mount }
 		nodeReportsDisk := n != nil && slices.ContainsFunc(n.LowDisks, isSame)
 		if disk.Level != "" && !nodeReportsDisk {
-			machine := cmp.Or(nodeID, server.ID) // Its node may report the same disk a moment later.
+			// Prefer the node's ID, so that the problem stays the same if the node reports this disk a moment later.
+			machine := cmp.Or(nodeID, server.ID)
 			found = append(found, wording.LowDiskProblem(api.ProblemServer, machine, server.Name, disk))
 		}
 		if !server.Healthy && c.Leader != "" {
@@ -195,7 +198,7 @@ func faultOf(n *api.Node) (_ api.Problem, ok bool) {
 			return wording.NodeUnhealthyProblem(n)
 		}
 		works = works || d.Healthy
-		why = max(why, d.Reason) // The order of the map must not matter.
+		why = max(why, d.Reason) // Any reason will do. max picks the same one in every order of the map.
 	}
 	if works || why == "" || n.Ineligible {
 		return api.Problem{}, false

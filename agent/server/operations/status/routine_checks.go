@@ -67,7 +67,7 @@ func imageInputs(s *fsm.Snapshot, _ *api.ClusterStatus, findings []api.Problem) 
 	return inputs
 }
 
-// routineChecks runs the doctor's checks during one leadership, so that nobody has to.
+// routineChecks runs the doctor's checks periodically during one leadership.
 type routineChecks struct {
 	service *Service
 	servers func() *api.ClusterStatus

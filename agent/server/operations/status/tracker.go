@@ -43,7 +43,7 @@ type tracker struct {
 	leadership *replica.Leadership
 	checks     *routineChecks
 	servers    atomic.Pointer[api.ClusterStatus] // the latest result of addServers; never nil
-	wake       signal.Broadcast                  // a server is not well
+	wake       signal.Broadcast                  // notified while a voter is unhealthy
 
 	mu   sync.Mutex
 	open map[string]*openProblem // by ID; guarded by mu
@@ -59,7 +59,7 @@ func (p *openProblem) isOutOfSight(s *fsm.Snapshot) bool {
 	if n := s.Node(p.NodeID); n == nil || n.Status != api.NodeDown {
 		return false
 	}
-	if p.Object == api.ProblemVolume { // One that was given up, or restored elsewhere, has left its problems behind.
+	if p.Object == api.ProblemVolume { // The problem is over if the volume is no longer in use on that node.
 		inUse := func(b api.VolumeBinding) bool { return !b.Use.Unused }
 		return p.Kind == api.KindSpareCopy || slices.ContainsFunc(s.VolumeBindingsOn(p.NodeID, p.Name), inUse)
 	}
@@ -84,7 +84,7 @@ func (s *Service) Lead(l *replica.Leadership) {
 
 // watchServers is a loop of its own, because a dead server would delay each pass.
 func (t *tracker) watchServers(ctx context.Context) error {
-	for ok := true; ok; ok = signal.Pause(ctx, passInterval) {
+	for {
 		c := &api.ClusterStatus{Index: t.Machine.Snapshot().Index()}
 		t.service.addServers(ctx, c)
 		if c.Leader != "" { // Otherwise, this leadership is ending.
@@ -93,8 +93,10 @@ func (t *tracker) watchServers(ctx context.Context) error {
 		if c.Healthy < c.Voters {
 			t.wake.Notify()
 		}
+		if !signal.Pause(ctx, passInterval) {
+			return nil
+		}
 	}
-	return nil
 }
 
 func (t *tracker) run(ctx context.Context) error {
@@ -103,7 +105,7 @@ func (t *tracker) run(ctx context.Context) error {
 			At: now.Add(passInterval), Pause: changePause}
 		snapshot := t.Machine.Snapshot()
 		cost, err := t.pass(ctx, snapshot, now)
-		if err != nil && ctx.Err() == nil { // Restarting the leader's other work would make a bad moment worse.
+		if err != nil && ctx.Err() == nil { // Only log the error. Returning it would restart the leader's other loops.
 			t.Logger.Debug("failed to record problems, retrying", "error", err)
 		}
 		if isLarge(snapshot) {
@@ -148,7 +150,7 @@ func (t *tracker) pass(ctx context.Context, snapshot *fsm.Snapshot, now time.Tim
 	return cost, t.Apply(change)
 }
 
-// update takes note of the problems that are there now, and returns what the state has yet to learn.
+// update tracks the problems that exist now. It returns the command that brings the stored records up to date.
 func (t *tracker) update(snapshot *fsm.Snapshot, found []api.Problem, now time.Time) *fsm.RecordProblems {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -62,7 +62,8 @@ const maxProbers = 64
 func assignProbes(nodes []doctor.Machine, reachable func(node string) bool) {
 	var ends []*doctor.Machine
 	for i := range nodes {
-		if m := &nodes[i]; m.Node.Network.Address.IsValid() && m.Node.Status == api.NodeReady && reachable(m.ID) {
+		m := &nodes[i]
+		if m.Node.Network.Address.IsValid() && m.Node.Status == api.NodeReady && reachable(m.ID) {
 			ends = append(ends, m)
 		}
 	}
@@ -81,7 +82,9 @@ func assignProbes(nodes []doctor.Machine, reachable func(node string) bool) {
 	rand.Shuffle(len(ends), func(i, j int) { ends[i], ends[j] = ends[j], ends[i] })
 	for i, m := range ends[:maxProbers] {
 		for j := range min(len(ends), api.MaxProbedPeers) {
-			if peer := ends[(1+i*api.MaxProbedPeers+j)%len(ends)]; peer != m {
+			// Each prober continues in the list where the previous one has stopped.
+			position := 1 + i*api.MaxProbedPeers + j
+			if peer := ends[position%len(ends)]; peer != m {
 				m.Probes = append(m.Probes, peer.Node.Network.Address)
 			}
 		}

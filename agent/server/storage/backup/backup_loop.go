@@ -154,8 +154,8 @@ func (l *Loop) backUp(ctx context.Context, why reason) (*api.Backup, error) {
 	l.logger.Info("verified a backup", "name", b.Name, "bytes", b.Size, "jobs", b.Jobs)
 	l.setNeeds(dataNeedsOf(state))
 	obsolete := l.replaceInterim(existing, s, b.Name, why)
-	if why == interim { // It doesn't shift the schedule.
-		started = l.nextAttempt().Add(-l.target.Every)
+	if why == interim { // An interim backup must not shift the schedule.
+		started = l.nextAttempt().Add(-l.target.Every) // complete adds the interval again.
 	}
 	if err := l.complete(ctx, folder, layers, started, b.Verified); err != nil {
 		return &b, err

@@ -25,7 +25,7 @@ const (
 	maxDirectoryCalls = 128
 	// abandonedAfter is the age at which a temporary file must be left over from a crash, even if clocks differ.
 	abandonedAfter = 24 * time.Hour
-	// Nodes must leave one of reserveParts of the disk free, but at most maxReserve bytes.
+	// Nodes must leave 1/reserveParts of the disk free, but at most maxReserve bytes.
 	reserveParts = 20
 	maxReserve   = 512 << 20
 )
@@ -204,7 +204,7 @@ type fileReader struct {
 	section io.Reader
 	buffer  []byte // An abandoned read must not write to the caller's memory.
 	unread  []byte
-	err     error // follows unread
+	err     error // returned once unread is empty
 }
 
 func (r *fileReader) Read(p []byte) (int, error) {

@@ -39,8 +39,9 @@ type diskMarker struct {
 }
 
 func newDiskMarker(dataDir, directory string) *diskMarker {
-	return &diskMarker{record: filepath.Join(dataDir, "backup-disk-"+digest([]byte(filepath.Clean(directory)))[:16]),
-		fstab: "/etc/fstab", mounts: "/proc/self/mounts"}
+	pathDigest := digest([]byte(filepath.Clean(directory)))
+	record := filepath.Join(dataDir, "backup-disk-"+pathDigest[:16])
+	return &diskMarker{record: record, fstab: "/etc/fstab", mounts: "/proc/self/mounts"}
 }
 
 // check fails if root isn't on the expected disk, and records a new ID. Its errors never wrap fs.ErrNotExist.
@@ -61,10 +62,12 @@ func (m *diskMarker) check(root *os.Root) error {
 	id, err := readMarker(root)
 	missing := errors.Is(err, fs.ErrNotExist)
 	position := slices.Index(seen, digest(id))
+	vanished := missing && len(seen) > 0
+	isEarlierID := position >= 0 && position < len(seen)-1
 	switch {
 	case err != nil && !missing:
 		return fmt.Errorf("cannot read %s: %w", markerName, withoutPath(err))
-	case missing && len(seen) > 0, position >= 0 && position < len(seen)-1:
+	case vanished, isEarlierID:
 		return fmt.Errorf("the directory's disk is not mounted or was replaced: mount it, or run 'truncate -s 0 %s' in the directory to start over on a new disk", markerName)
 	case missing:
 		return m.checkNew(root)
@@ -112,7 +115,9 @@ func (m *diskMarker) checkNew(root *os.Root) error {
 
 // checkMounted fails if the directory belongs on a disk that isn't mounted. A new server has nothing else to go by.
 func (m *diskMarker) checkMounted(directory string) error {
-	if want := fstab.MountPoint(m.fstab, directory); len(want) > len(fstab.MountPoint(m.mounts, directory)) {
+	want := fstab.MountPoint(m.fstab, directory)
+	mounted := fstab.MountPoint(m.mounts, directory)
+	if len(want) > len(mounted) { // Both paths contain the directory, so the longer one is nested in the other.
 		return fmt.Errorf("the directory's disk is not mounted: mount %s, or remove it from %s", want, m.fstab)
 	}
 	return nil
@@ -145,8 +150,8 @@ func readMarker(root *os.Root) ([]byte, error) {
 	return readAtMost(f, maxMarker)
 }
 
-// MarkDisks marks the backup directories until ctx is done. Every server must run it: a follower has to know its disk
-// before it becomes the leader without it.
+// MarkDisks marks the backup directories until ctx is done. Every server must run it. A follower has to record the
+// disk's ID now, so that it notices if the disk is missing when it becomes the leader.
 func (s *Service) MarkDisks(ctx context.Context) error {
 	for ctx.Err() == nil {
 		changed := s.replica.Watch(fsm.WatchKey{Table: fsm.TableSettings})

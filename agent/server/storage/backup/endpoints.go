@@ -108,8 +108,11 @@ func (s *Service) RestoreBackup(ctx context.Context, name string, o api.RestoreO
 	if err != nil {
 		return err
 	}
-	if err := s.snapshots.Restore(ctx, name, bytes.NewReader(snapshot), o, w); err != nil || missing == nil {
+	if err := s.snapshots.Restore(ctx, name, bytes.NewReader(snapshot), o, w); err != nil {
 		return err
+	}
+	if missing == nil {
+		return nil
 	}
 	return api.Errorf(api.CodeInvalid, "the state is restored, but not %v. To go on, run 'cube operator resume'",
 		missing)

@@ -55,12 +55,13 @@ func parseFileList(files []string) (entries []entry) {
 		if m == nil {
 			continue
 		}
-		at, err := time.Parse(timeLayout, m[2])
+		name, stamp, cluster, epoch := m[1], m[2], m[3], m[4]
+		at, err := time.Parse(timeLayout, stamp)
 		if err != nil {
 			continue
 		}
-		if len(entries) == 0 || entries[len(entries)-1].name != m[1] {
-			entries = append(entries, entry{series: series{m[3], m[4]}, name: m[1], at: at})
+		if len(entries) == 0 || entries[len(entries)-1].name != name {
+			entries = append(entries, entry{series: series{cluster, epoch}, name: name, at: at})
 		}
 		last := &entries[len(entries)-1]
 		last.files = append(last.files, file)
@@ -82,10 +83,11 @@ func nextName(existing []entry, s series, now time.Time) string {
 	for _, e := range existing {
 		taken[e.name] = true
 	}
-	for ; ; now = now.Add(time.Second) {
+	for {
 		name := filePrefix + strings.Join([]string{now.UTC().Format(timeLayout), s.cluster, s.epoch}, "-")
 		if !taken[name] {
 			return name
 		}
+		now = now.Add(time.Second)
 	}
 }

@@ -6,9 +6,9 @@ import (
 	"cube/fsm"
 )
 
-// dataNeeds lists the parts of the state without which the backups of volumes are of little use. With an older state, a
-// restored job would return to its previous volume, or be locked out of its database. So a new need gets an interim
-// backup, which the next backup replaces. That way, no number of deployments can push the scheduled ones out.
+// dataNeeds lists the parts of the state that the backups of volumes depend on. With an older state, a restored job
+// would return to its previous volume, or be locked out of its database. So a new need triggers an interim backup of
+// the state. The next backup replaces the interim one, so frequent deployments can't push out the scheduled backups.
 type dataNeeds map[dataNeed]bool
 
 // dataNeed is either a volume that is in use, or a version of a database's password.
@@ -34,7 +34,8 @@ func dataNeedsOf(state *fsm.Snapshot) dataNeeds {
 	return needs
 }
 
-// needsInterim is false while backups fail, because nothing is deleted then.
+// needsInterim reports whether the state has a need that the latest backup lacks. It returns false while backups fail,
+// because old backups aren't deleted then, and interim backups would pile up.
 func (l *Loop) needsInterim() bool {
 	current := dataNeedsOf(l.state())
 	l.mu.Lock()
@@ -53,8 +54,8 @@ func (l *Loop) setNeeds(needs dataNeeds) {
 	l.needs = needs
 }
 
-// replaceInterim takes note of a new backup, and returns the files that it makes obsolete. To a new leader, an interim
-// backup is one like the others.
+// replaceInterim takes note of a new backup, and returns the files that it makes obsolete. A new leader doesn't know
+// which backup is the interim one, and treats it as a scheduled backup.
 func (l *Loop) replaceInterim(before []entry, s series, name string, why reason) (obsolete []string) {
 	if i := slices.IndexFunc(before, func(e entry) bool { return e.name == l.interim }); i >= 0 {
 		obsolete = before[i].files

@@ -62,9 +62,10 @@ func (l *Loop) backUpLayers(ctx context.Context, folder layerFolder, layers []im
 	for _, f := range files {
 		stored[f] = true
 	}
+	isMissing := func(part File) bool { return !stored[part] }
 	began := time.Now()
 	for i, layer := range layers {
-		listed := !slices.ContainsFunc(folder.parts(layer.Layer), func(part File) bool { return !stored[part] })
+		listed := !slices.ContainsFunc(folder.parts(layer.Layer), isMissing)
 		late := time.Since(began) > l.target.Every // The next backup of the state must not wait any longer.
 		id := layerID(folder.key, layer.Layer)
 		switch {

@@ -65,7 +65,8 @@ func (f layerFolder) list(ctx context.Context) ([]File, error) {
 	return f.store.Files(ctx, f.name)
 }
 
-// write stores a layer. If that fails, it frees the space for the next backup of the state.
+// write stores a layer. If that fails, it deletes the parts that it has written, so that they can't take the space
+// that the next backup of the state needs.
 func (f layerFolder) write(ctx context.Context, l images.Layer, content io.Reader) error {
 	buffer := make([]byte, min(partSize, l.Size))
 	var written []string

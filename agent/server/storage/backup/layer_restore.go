@@ -19,7 +19,7 @@ import (
 	"cube/internal/protocol/seal"
 )
 
-// restoreLayers copies the layers that a snapshot's jobs use to this server. It goes on if a layer is lost.
+// restoreLayers copies the layers that a snapshot's jobs use to this server. It continues if a layer is lost.
 func (s *Service) restoreLayers(ctx context.Context, targets []Target, snapshot []byte, key *seal.Key) error {
 	m := fsm.New()
 	if err := m.Restore(bytes.NewReader(snapshot)); err != nil {

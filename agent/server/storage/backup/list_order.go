@@ -31,7 +31,8 @@ func newestFirst(stores [][]api.Backup) []api.Backup {
 	all := slices.Concat(stores...)
 	slices.SortStableFunc(all, func(a, b api.Backup) int { return strings.Compare(b.Name, a.Name) })
 	for i, b := range all {
-		all[i], merged[b.Cluster] = merged[b.Cluster][0], merged[b.Cluster][1:]
+		all[i] = merged[b.Cluster][0]
+		merged[b.Cluster] = merged[b.Cluster][1:]
 	}
 	return all
 }
@@ -51,6 +52,7 @@ func mergeByState(a, b []api.Backup) (out []api.Backup) {
 }
 
 func epochOf(b api.Backup) uint64 {
-	epoch, _ := strconv.ParseUint(b.Name[strings.LastIndex(b.Name, "-")+1:], 10, 32) // parseFileList checked the digits
+	digits := b.Name[strings.LastIndex(b.Name, "-")+1:]
+	epoch, _ := strconv.ParseUint(digits, 10, 32) // parseFileList checked the digits
 	return epoch
 }

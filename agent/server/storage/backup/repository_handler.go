@@ -275,7 +275,8 @@ func (h *Handler) list(ctx context.Context, w http.ResponseWriter, kind string) 
 	fmt.Fprint(w, "[")
 	separator := ""
 	for _, stored := range files {
-		if f := (repositoryFile{kind, path.Base(stored.Name)}); f.valid() && h.nameOf(f) == stored.Name {
+		f := repositoryFile{kind, path.Base(stored.Name)}
+		if f.valid() && h.nameOf(f) == stored.Name {
 			fmt.Fprintf(w, `%s{"name":%q,"size":%d}`, separator, f.id, stored.Size)
 			separator = ","
 		}
@@ -332,11 +333,12 @@ func (h *Handler) read(ctx context.Context, w http.ResponseWriter, f repositoryF
 // parseRange parses the two forms that restic sends. The length is zero for the rest of the file.
 func parseRange(header string) (offset, length int64, ok bool) {
 	from, to, ok := strings.Cut(strings.TrimPrefix(header, "bytes="), "-")
-	first, err := strconv.ParseUint(from, 10, 48)
+	const bits = 48 // enough for any file, and offset+length can't overflow
+	first, err := strconv.ParseUint(from, 10, bits)
 	if err != nil || to == "" {
 		return int64(first), 0, ok && err == nil
 	}
-	last, err := strconv.ParseUint(to, 10, 48)
+	last, err := strconv.ParseUint(to, 10, bits)
 	return int64(first), int64(last-first) + 1, err == nil && last >= first
 }
 
@@ -408,7 +410,8 @@ func (h *Handler) tooManyFiles() bool {
 	if h.access == FullAccess {
 		return false
 	}
-	return len(h.locks) >= maxLocks || h.files >= maxSmallFiles+h.added>>20
+	addedMiB := h.added >> 20
+	return len(h.locks) >= maxLocks || h.files >= maxSmallFiles+addedMiB
 }
 
 func (h *Handler) recordWrite(f repositoryFile, size int64) {

@@ -48,7 +48,8 @@ type tempFileWriter struct{ file *os.File }
 
 func (w tempFileWriter) Write(p []byte) (int, error) {
 	var disk unix.Statfs_t
-	if unix.Fstatfs(int(w.file.Fd()), &disk) == nil && int64(disk.Bavail)*int64(disk.Bsize) < diskReserve {
+	err := unix.Fstatfs(int(w.file.Fd()), &disk)
+	if err == nil && int64(disk.Bavail)*int64(disk.Bsize) < diskReserve {
 		return 0, tempFileError(errors.New("its disk is almost full"))
 	}
 	n, err := w.file.Write(p)

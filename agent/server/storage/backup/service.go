@@ -120,7 +120,7 @@ func (s *Service) AddProblems(ctx context.Context, list []api.Problem) []api.Pro
 		id := fmt.Sprintf("store/%08x", crc32.ChecksumIEEE([]byte(set.targets[i].To))) // Teams don't see the address.
 		since := set.since
 		if r := s.replica.Snapshot().ProblemRecord("", id); r != nil && r.Kind == api.KindBackupOverdue {
-			since = time.Time{} // An election is no excuse for what was overdue before.
+			since = time.Time{} // The backup was overdue before the election, so allow no new grace period.
 		}
 		if p, ok := wording.BackupProblem(s.replica.Name(), t, since, time.Now()); ok {
 			p.ID = id

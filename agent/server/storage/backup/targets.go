@@ -108,10 +108,13 @@ func (s *Service) TrySettings(ctx context.Context, old, next *api.Settings) erro
 	return nil
 }
 
-// tryStore needs each of the permissions that backups need.
+// tryStore lists the store, and then writes, reads and deletes a file. That tests every permission that backups need.
 func tryStore(ctx context.Context, store Store, onlyRead bool) error {
-	if _, err := listEntries(ctx, store); err != nil || onlyRead {
+	if _, err := listEntries(ctx, store); err != nil {
 		return err
+	}
+	if onlyRead {
+		return nil
 	}
 	ctx, cancel := untilStalled(ctx, listTimeout)
 	defer cancel()
@@ -119,11 +122,12 @@ func tryStore(ctx context.Context, store Store, onlyRead bool) error {
 	if err := store.Put(ctx, name, []byte(name)); err != nil {
 		return err
 	}
-	_, err := store.Get(ctx, name, int64(len(name)))
-	if failure := store.Delete(ctx, name); err == nil {
-		return failure
+	_, readErr := store.Get(ctx, name, int64(len(name)))
+	deleteErr := store.Delete(ctx, name)
+	if readErr != nil {
+		return readErr
 	}
-	return err
+	return deleteErr
 }
 
 // errNoStore is the answer to a request that needs a store.

@@ -86,7 +86,7 @@ func (s *Service) Restore(ctx context.Context, backup string, r io.Reader, o api
 }
 
 // CheckEmpty returns an error if a snapshot of the given cluster, which may be unknown, would replace a state in use.
-// One that is still on hold may be replaced, because it can be the wrong one.
+// A restored state that is still on hold may be replaced, because the user may have restored the wrong snapshot.
 func (s *Service) CheckEmpty(cluster string) error {
 	now := s.replica.Snapshot()
 	if now.Held() {
@@ -187,7 +187,8 @@ func (s *Service) tokensAfterRestore(saved *fsm.Snapshot) []fsm.StoredToken {
 
 // storesAfterRestore returns the snapshot's stores with the keys that work now, which may be newer than the snapshot.
 // It also adds the stores that the restore was given, because the volumes' backups are there too. If none were given,
-// it takes those of the new servers, but not the extra ones of a wrong snapshot that is on hold.
+// it uses the stores in the current settings. While the cluster is on hold, those settings may come from a wrong
+// snapshot, so they only update keys and add no stores.
 func (s *Service) storesAfterRestore(saved *fsm.Snapshot, given []api.BackupStore, key *seal.Key) []api.BackupStore {
 	now := s.replica.Snapshot()
 	mayAdd := len(given) > 0 || !now.Held()

@@ -58,7 +58,8 @@ func lostWithoutKey(saved *fsm.Snapshot) string {
 // mergeTrust merges the trust data from a snapshot of the same cluster into the current state, without undoing any
 // revocation. The snapshot can be the newer of the two, for example if an older one was restored first.
 func mergeTrust(current, saved *fsm.TrustState) {
-	if slices.ContainsFunc(saved.Trust.Chain, func(c []byte) bool { return bytes.Equal(c, current.Trust.Chain[0]) }) {
+	isCurrentRoot := func(c []byte) bool { return bytes.Equal(c, current.Trust.Chain[0]) }
+	if slices.ContainsFunc(saved.Trust.Chain, isCurrentRoot) {
 		saved.Trust.Version, saved.Trust.Gossip = current.Trust.Version, current.Trust.Gossip
 		current.Trust = saved.Trust
 	}

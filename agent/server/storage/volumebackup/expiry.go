@@ -16,7 +16,8 @@ import (
 )
 
 const (
-	// maxUnscheduled bounds the backups that 'backup now' or a stop in a loop can add, since none pushes another out.
+	// maxUnscheduled limits the backups that 'backup now' or repeated stops can add. A new backup never deletes one
+	// that hasn't expired, so they would otherwise fill the store.
 	maxUnscheduled = 100
 	// maxLifetime keeps the product of every and keep from overflowing.
 	maxLifetime = 100 * 365 * 24 * time.Hour
@@ -99,7 +100,8 @@ func (r *run) expire(ctx context.Context, selected []*manifest,
 	repo := selected[0].repository
 	for _, m := range where(r.backups, repo.holds) {
 		at := m.Time.Add(after)
-		if !at.Before(m.Expires) || !slices.ContainsFunc(selected, func(o *manifest) bool { return o.ID == m.ID }) {
+		sameID := func(o *manifest) bool { return o.ID == m.ID }
+		if !at.Before(m.Expires) || !slices.ContainsFunc(selected, sameID) {
 			continue
 		}
 		m.Expires = at
@@ -148,10 +150,13 @@ func retained(backups []*manifest, keep int, now time.Time) []*manifest {
 	return where(backups, func(m *manifest) bool { return m.Expires.After(now) || slices.Contains(kept, m) })
 }
 
+// beforeShrinking looks at the backups beyond the first keep, and selects those whose successor is more than a quarter
+// smaller. It returns the newest and the largest of them. Both are nil if there is none.
 func beforeShrinking(good []*manifest, keep int) []*manifest {
 	var newest, largest *manifest
 	for i := keep; i < len(good); i++ {
-		if m := good[i]; good[i-1].Size < m.Size-m.Size/4 {
+		m, successor := good[i], good[i-1]
+		if successor.Size < m.Size-m.Size/4 {
 			newest = cmp.Or(newest, m)
 			if largest == nil || m.Size > largest.Size {
 				largest = m

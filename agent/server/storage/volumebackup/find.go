@@ -124,8 +124,9 @@ func (s *Service) find(ctx context.Context, stores []store, name, instance strin
 // had the data last, which covers renamed tasks and jobs, and marks those of an instance's earlier data.
 func arrange(backups []*manifest) {
 	type key struct {
-		volume, part string
-		foreign      bool // Another cluster's backups say nothing about ours.
+		volume  string
+		group   string // a store, a lineage or an instance, depending on the map
+		foreign bool   // Another cluster's backups say nothing about ours.
 	}
 	// A backup from a clock that was ahead must not stay the latest, so none counts as newer than its successor.
 	order, successor := map[*manifest]time.Time{}, map[key]time.Time{}
@@ -199,8 +200,9 @@ func (f found) latest(backups []*manifest) ([]*manifest, error) {
 	return past[:1], f.checkLatest(past)
 }
 
-// mayContinue reports whether a foreign backup may be what the user of a restored cluster wants, instead of the last
-// one from that cluster's past. It isn't if it comes from a copy that ran beside that past.
+// mayContinue reports whether the foreign backup m may continue the data of last, the newest backup from this
+// cluster's past. The user of a restored cluster may then want m. It returns false if m comes from a copy of the
+// cluster that had already split off when last was made.
 func (m *manifest) mayContinue(last *manifest) bool {
 	cluster := m.repository.ancestry
 	if last.fromThisCluster() || cluster.ForkedAt(m.Ancestry).IsZero() {

@@ -59,7 +59,8 @@ func (s *Service) logPool(to string) *share.ByRoot {
 func (r *run) logPosition(ctx context.Context) (logBase, error) {
 	asked, deadline := r.now(), time.Now().Add(logPatience)
 	last := failure("the database does not respond")
-	for woken := false; ctx.Err() == nil && time.Now().Before(deadline); {
+	woken := false
+	for ctx.Err() == nil && time.Now().Before(deadline) {
 		f := r.follower()
 		if f == nil && r.now().Sub(asked) > 3*passInterval { // The loop would have started one by now.
 			return logBase{}, errVolumeChanged()
@@ -88,8 +89,8 @@ func (r *run) logPosition(ctx context.Context) (logBase, error) {
 	return logBase{}, last
 }
 
-// beginBase notes where the log is before a backup. The result makes the finished backup a base, or sets r.logError.
-// The backup is good either way. system is 0 if the database has not answered.
+// beginBase notes where the log is before a backup. Call finish afterward: it makes the backup a base, or sets
+// r.logError. The backup is good either way. system is 0 if the database has not answered.
 func (r *run) beginBase(ctx context.Context, from *source) (system uint64, finish func(*manifest)) {
 	ownerRuns := from.active && !from.lent
 	if from.policy.Continuous == "" || !ownerRuns {
@@ -163,7 +164,9 @@ func (s *Service) baseDue(v fsm.BackedUpVolume, from *source, row fsm.VolumeStor
 	if !lastRoundWorked {
 		return false
 	}
-	return s.replica.Time().Sub(f.lastBase) >= backoff.Delay(quietRetry, row.Every, max(f.bases-1, row.Failures))
+	elapsed := s.replica.Time().Sub(f.lastBase)
+	retries := max(f.bases-1, row.Failures)
+	return elapsed >= backoff.Delay(quietRetry, row.Every, retries)
 }
 
 // countBase notes an attempt that baseDue has asked for.
@@ -247,29 +250,35 @@ func (r *run) trimLogs(ctx context.Context, repo repository, before []*manifest)
 	listing, cancel := untilStalled(ctx, listTimeout)
 	defer cancel()
 	files, err := r.store.Files(listing, r.store.path("log", path.Dir(repo.name)))
+	if err != nil {
+		return err
+	}
 	prefix := r.store.archivePrefix(before[0].namespace(), r.volume)
 	if r.currentArchive() == "" || slices.ContainsFunc(r.backups, func(m *manifest) bool { return m.Damaged }) {
 		files = nil // A new archive may be starting, or the manifest of a base may be unreadable.
 	}
 	for _, f := range files { // An archive may have ended before it got a base.
-		name := path.Join(path.Dir(repo.name), path.Base(path.Dir(f.Name)))
+		archive := path.Base(path.Dir(f.Name))
+		name := path.Join(path.Dir(repo.name), archive)
 		if strings.HasPrefix(name, prefix) && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
-	for i := 0; i < len(names) && err == nil; i++ {
-		var x walarchive.Index
-		x, err = r.store.archive(names[i]).List(ctx)
+	for _, name := range names {
+		x, err := r.store.archive(name).List(ctx)
 		if err != nil {
 			return err
 		}
-		base := oldestBase(r.backups, names[i], r.now())
+		base := oldestBase(r.backups, name, r.now())
 		switch {
 		case base != nil:
 			err = x.Trim(ctx, base.Log.Start)
-		case names[i] != r.currentArchive():
+		case name != r.currentArchive():
 			err = x.Delete(ctx)
 		}
+		if err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }

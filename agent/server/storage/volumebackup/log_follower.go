@@ -156,7 +156,11 @@ func (f *follower) run(ctx context.Context) {
 	defer f.disconnect()
 	helpers.Go(func() { // A round may hang, so it can't report its own lag.
 		defer cancel()
-		for signal.Pause(ctx, time.Second) && f.report() {
+		for signal.Pause(ctx, time.Second) {
+			more := f.report()
+			if !more {
+				return
+			}
 		}
 	})
 	helpers.Go(func() {
@@ -164,20 +168,26 @@ func (f *follower) run(ctx context.Context) {
 			f.merge(ctx)
 		}
 	})
-	for failures := 0; ctx.Err() == nil; failures++ {
+	failures := 0 // in a row
+	for ctx.Err() == nil {
 		start := time.Now()
-		r, delay := f.copyOnce(ctx), logInterval
+		r := f.copyOnce(ctx)
+		delay := logInterval
 		switch {
 		case walarchive.IsRefusal(r.err):
 			delay = refusalRetry
+			failures++
 		case errors.Is(r.err, errNotRunning):
-			failures, delay = -1, time.Second
+			delay = time.Second
+			failures = 0
 		case r.err != nil:
-			delay = backoff.Delay(time.Second, logInterval, failures/3)
+			delay = backoff.Delay(time.Second, logInterval, failures/3) // It doubles after every third failure.
+			failures++
 		case r.behind:
-			failures, delay = -1, 0
+			delay = 0
+			failures = 0
 		default:
-			failures = -1
+			failures = 0
 		}
 		signal.Wait(ctx, f.wake, start.Add(delay))
 	}
@@ -194,7 +204,7 @@ func (f *follower) copyOnce(ctx context.Context) round {
 	defer f.rounds.Notify()
 	f.last = r
 	switch {
-	case errors.Is(r.err, errNotRunning), errors.Is(r.err, walarchive.ErrStarting): // It accepts no writes.
+	case errors.Is(r.err, errNotRunning), errors.Is(r.err, walarchive.ErrStarting): // The database gets no writes.
 		f.began = r.started
 	case r.err == nil && !r.behind:
 		f.stored = r.base.Complete
@@ -314,9 +324,11 @@ func (f *follower) connect(ctx context.Context, to store, from *source) (err err
 	return err
 }
 
-// checkAgain only returns a refusal. A database that has no connection to spare must keep its log going.
+// checkAgain repeats the check of the database's settings if that is due or requested. It ignores all errors except
+// refusals: the check needs a second connection, and the copying must continue if the database has none to spare.
 func (f *follower) checkAgain(ctx context.Context) error {
-	if asked := f.checkAsked.Swap(false); !asked && time.Now().Before(f.checkDue) {
+	asked := f.checkAsked.Swap(false)
+	if !asked && time.Now().Before(f.checkDue) {
 		return nil
 	}
 	f.checkDue = time.Now().Add(logPatience)
@@ -351,7 +363,8 @@ func locator(state *fsm.Snapshot, from *source) func(string) string {
 		task = j.Task(from.row.Task)
 	}
 	return func(directory string) (inVolume string) {
-		directory, longest := path.Clean(directory)+"/", 0
+		directory = path.Clean(directory) + "/"
+		longest := 0 // the length of the deepest mount that contains the directory
 		for _, r := range task.ForSlot(from.slot).Volumes {
 			mount, part := path.Clean(r.Destination)+"/", r.MountedPath()
 			n := state.Node(from.NodeID)
@@ -442,7 +455,8 @@ func (f *follower) merge(ctx context.Context) {
 // turnOff drops the slots of a database whose backups are no longer continuous. The row keeps System, because a purged
 // job still gets its last backup.
 func (f *follower) turnOff(ctx context.Context, v fsm.BackedUpVolume) {
-	if f.record(v, fsm.VolumeLog{Slot: f.log.Slot, System: f.log.System}) != nil || !f.log.Slot {
+	err := f.record(v, fsm.VolumeLog{Slot: f.log.Slot, System: f.log.System})
+	if err != nil || !f.log.Slot {
 		return
 	}
 	state := f.service.replica.Snapshot()

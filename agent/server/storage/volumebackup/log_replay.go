@@ -51,9 +51,10 @@ func (f found) selectBackup(ctx context.Context, of api.VolumeBackupSelector) (m
 	case id == "latest":
 		m, err = f.withAllLog(ctx, selected[0])
 	case id == "":
-		m, err = f.backupAtTime(ctx, where(selected, func(m *manifest) bool {
+		past := where(selected, func(m *manifest) bool {
 			return !m.Foreign && m.repository.ancestry.Includes(m.Ancestry, of.At)
-		}), of.At)
+		})
+		m, err = f.backupAtTime(ctx, past, of.At)
 	case !of.At.IsZero():
 		m, err = f.backupAtTime(ctx, selected, of.At)
 	default:
@@ -119,7 +120,8 @@ func (f found) furthestBase(newest *manifest) *manifest {
 	return best
 }
 
-// offer names a backup in advice. An ID alone would leave out the log.
+// offer names a backup for an error message that suggests it. If the backup has a log, offer adds the flag -at, because
+// a restore by ID alone doesn't replay the log.
 func (f found) offer(newest *manifest) string {
 	m := f.furthestBase(newest)
 	until := m.LogUntil
@@ -132,7 +134,7 @@ func (f found) offer(newest *manifest) string {
 	return fmt.Sprintf("%s with -at %s", m, formatMoment(until))
 }
 
-// withAllLog returns the data that reaches furthest.
+// withAllLog returns the backup whose log reaches furthest, set to replay that log.
 func (f found) withAllLog(ctx context.Context, newest *manifest) (*manifest, error) {
 	if err := measureLogs(ctx, f.basesFor(newest)); err != nil {
 		return nil, err
@@ -281,7 +283,8 @@ func (l *replayLog) writeTo(ctx context.Context, w io.Writer) {
 		return
 	}
 	defer l.mu.Unlock()
-	if _, err := io.Copy(w, l.open(ctx)); walarchive.EndsArchive(err) { // After other errors, the restore retries.
+	_, err := io.Copy(w, l.open(ctx))
+	if walarchive.EndsArchive(err) { // After other errors, the restore retries.
 		l.err = l.base.explainBreak(err)
 	}
 }

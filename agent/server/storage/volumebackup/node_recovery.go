@@ -18,7 +18,7 @@ import (
 // pingTimeout tells a node that works from one whose connection has yet to time out.
 const pingTimeout = 3 * time.Second
 
-// nodeRecovery plans how to go on without a node. The plan follows from the state and the stores, and is carried out
+// nodeRecovery plans how to continue without a node. The plan follows from the state and the stores, and is carried out
 // with ordinary restores and releases. So there is nothing to resume: the next plan has what is left.
 type nodeRecovery struct {
 	*Service
@@ -74,22 +74,23 @@ func (s *Service) PlanNodeRecovery(ctx context.Context, node string) (*api.NodeR
 // holdReleases blocks the releases that would start nothing, because the instance still waits for another volume. If
 // the machine returned, their data would have been given up in vain.
 func (r *nodeRecovery) holdReleases() {
-	for _, waits := range slices.Clone(r.plan.Steps) {
-		if waits.Action != api.RecoverBlocked {
+	for _, blocker := range slices.Clone(r.plan.Steps) {
+		if blocker.Action != api.RecoverBlocked {
 			continue
 		}
-		j := r.state.Job(waits.Job)
+		j := r.state.Job(blocker.Job)
 		for i, step := range r.plan.Steps {
 			keptTogether := j != nil && j.Together && step.Job == j.Name
-			tied := step.Instance == waits.Instance || keptTogether
+			tied := step.Instance == blocker.Instance || keptTogether
 			if tied && step.Releases() {
-				r.plan.Steps[i] = blocked(step, "it must stay with volume %s", waits.Volume)
+				r.plan.Steps[i] = blocked(step, "it must stay with volume %s", blocker.Volume)
 			}
 		}
 	}
 }
 
-// findNode also finds a removed node that slots still wait for. A name means the lost machine, not its successor.
+// findNode also finds a removed node that slots still wait for. If several nodes match, it prefers
+// those that aren't connected, because a replacement machine may have the lost one's name.
 func (r *nodeRecovery) findNode(text string) error {
 	names := map[string]string{}
 	for _, b := range r.state.AllVolumeBindings() {
@@ -133,7 +134,11 @@ func (r *nodeRecovery) checkLost(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
 	defer cancel()
-	if worker, err := r.dispatcher.WorkerOf(r.node.ID); err != nil || worker.Ping(ctx) != nil {
+	worker, err := r.dispatcher.WorkerOf(r.node.ID)
+	if err != nil {
+		return r.notDownYet()
+	}
+	if err := worker.Ping(ctx); err != nil {
 		return r.notDownYet()
 	}
 	return api.Errorf(api.CodeConflict, "node %[1]s is connected, so it isn't lost: see 'cube node status %[1]s'",

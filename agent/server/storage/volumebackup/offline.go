@@ -21,7 +21,8 @@ func ReadOffline(ctx context.Context, targets []backup.Target, key *seal.Key, na
 			leads: func(context.Context) error { return failure("the store is read-only") }})
 	}
 	ctx = api.WithPermissions(ctx, &api.Permissions{Owner: true})
-	f, err := new(Service).find(ctx, stores, name, "") // For an instance, it may ask the cluster about handovers.
+	// Select the instance afterward. Given an instance, find may read the cluster's state, and there is none here.
+	f, err := new(Service).find(ctx, stores, name, "")
 	f.backups = ofInstance(f.backups, of.Instance)
 	if err == nil && len(f.backups) == 0 {
 		err = cmp.Or(f.storeError(),

@@ -124,8 +124,8 @@ func (r *rehearsal) plan(ctx context.Context, stores []store, name string) error
 	return nil
 }
 
-// findBackup is like findData. But a cluster on hold may be a drill, beside which production goes on making backups.
-// A rehearsal replaces no data, so it takes the latest from before the restore without asking.
+// findBackup is like findData, except on a cluster that is on hold. Such a cluster may be a drill, while production
+// keeps making backups. A rehearsal replaces no data, so "latest" then means the last backup before the restore.
 func (r *rehearsal) findBackup(ctx context.Context, stores []store, name string,
 	of api.VolumeBackupSelector) (*manifest, error) {
 	f, err := r.find(ctx, stores, name, of.Instance)
@@ -141,8 +141,8 @@ func (r *rehearsal) findBackup(ctx context.Context, stores []store, name string,
 	return f.selectBackup(ctx, of)
 }
 
-// chooseNode returns "" to leave the choice to the scheduler. That won't do right after a restore of the cluster, when
-// the nodes in the backup still count as ready.
+// chooseNode returns the node that the user has named, or "" to leave the choice to the scheduler. Right after a
+// restore of the cluster, it picks a connected node itself, because the scheduler still counts the lost nodes as ready.
 func (r *rehearsal) chooseNode(state *fsm.Snapshot) (id string, _ error) {
 	if r.request.Node != "" {
 		n, err := r.dispatcher.FindNode(state, r.request.Node)
@@ -244,9 +244,12 @@ func (r *rehearsal) addBackup(m *manifest) error {
 
 // run launches the job, and records the result.
 func (r *rehearsal) run(ctx context.Context, w api.WriteMeta) error {
-	program := strings.Join(r.request.Command[:min(1, len(r.request.Command))], "") // The rest may hold a password.
+	program := ""
+	if len(r.request.Command) > 0 {
+		program = r.request.Command[0] // Don't log the arguments, which may hold a password.
+	}
 	w = auditlog.About(w, r.backups[0].fullName(), auditlog.Fields("backup", r.backups[0].ID[:8], "command", program))
-	w.RequestID = "" // The job of an earlier attempt has ended with it.
+	w.RequestID = "" // A retry needs a new job, because the job of an earlier attempt has ended with that attempt.
 	launched, err := r.replica.Apply(&fsm.LaunchJob{Request: launch.Request{Name: r.parent, Rehearsal: &r.order}},
 		replica.UserOrigin(w))
 	if err != nil {
@@ -297,9 +300,11 @@ func (r *rehearsal) awaitPlacement(ctx context.Context, job string) (err error) 
 		case e == nil:
 			return api.Errorf(api.CodeConflict, "job %s was stopped", job)
 		case e.Status != api.EvalPending && len(e.Explanations) > 0:
-			why := strings.Join(wording.Explanation(wording.PlainExplanation(&e.Explanations[0]), time.Time{}), " ")
+			explanation := wording.PlainExplanation(&e.Explanations[0])
+			why := strings.Join(wording.Explanation(explanation, time.Time{}), " ")
 			return api.Errorf(api.CodeConflict, "no node can run the rehearsal: %s", joinLines(why))
-		case !signal.Wait(ctx, changed, time.Time{}):
+		}
+		if !signal.Wait(ctx, changed, time.Time{}) {
 			return context.Cause(ctx)
 		}
 	}
@@ -340,8 +345,8 @@ func (r *rehearsal) hold(ctx context.Context) error {
 	if err != nil {
 		return api.Errorf(api.CodeConflict, "the rehearsal broke off on node %s: %v", r.result.NodeName, err)
 	}
-	return notPassed{errors.New(strings.TrimSuffix(
-		fmt.Sprintf("the program exited with code %d: %s", code, joinLines(output.String())), ": "))}
+	text := fmt.Sprintf("the program exited with code %d: %s", code, joinLines(output.String()))
+	return notPassed{errors.New(strings.TrimSuffix(text, ": "))}
 }
 
 func (r *rehearsal) exec(ctx context.Context, request api.ExecRequest, output io.Writer) (int, error) {
@@ -426,7 +431,7 @@ func (r *rehearsal) test(ctx context.Context) error {
 	return r.timedOut()
 }
 
-// awaitReplay is needed because PostgreSQL passes a check of its port long before it knows that its log is sound.
+// awaitReplay waits until PostgreSQL has replayed its log. A check of its port passes long before that.
 func (r *rehearsal) awaitReplay(ctx context.Context) error {
 	if !slices.ContainsFunc(r.backups, func(m *manifest) bool { return m.Log != nil }) {
 		return nil

@@ -75,11 +75,17 @@ func (r repository) serve(ctx context.Context, access backup.Access,
 
 	h := backup.RepositoryHandler(r.Store, r.folder(), access)
 	var requests sync.RWMutex
-	defer requests.Lock() // A write that lands after a rollback would leave an index without its data.
+	// On return, wait for the running requests, and never unlock, so that later ones are refused. A write that lands
+	// after a rollback would leave an index without its data.
+	defer requests.Lock()
 	guarded := http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		// A deposed leader must not delete what its successor relies on.
 		deposed := req.Method == http.MethodDelete && r.leads(ctx) != nil
-		if deposed || !requests.TryRLock() {
+		if deposed {
+			w.WriteHeader(http.StatusForbidden)
+			return
+		}
+		if !requests.TryRLock() { // serve is returning, or has returned.
 			w.WriteHeader(http.StatusForbidden)
 			return
 		}
@@ -134,7 +140,7 @@ func (r repository) put(ctx context.Context, name string, content []byte) error 
 	return r.Put(ctx, name, content)
 }
 
-// deleteExcept deletes the files in the folders that keep doesn't list. It must be sorted.
+// deleteExcept deletes the files in the folders that keep doesn't list. keep must be sorted.
 func (r repository) deleteExcept(ctx context.Context, keep []string, folders ...string) error {
 	for _, folder := range folders {
 		files, err := r.files(ctx, folder)
@@ -158,7 +164,7 @@ func (r repository) tidy(ctx context.Context) error {
 	return r.deleteExcept(ctx, nil, "locks", backup.IncomingFolder)
 }
 
-// accept reads back what a node has stored through h. Only if all of it is sound does it become part of the repository.
+// accept reads back what a node has stored through h. The data only enters the repository if all of it is sound.
 func (r repository) accept(ctx context.Context, h *backup.Handler, m *manifest) error {
 	err := r.run(ctx, backup.ReadOnly, func(p restic.Repository, ctx context.Context) error {
 		if len(h.Stored("index")) == 0 { // Nothing has changed. restic ignores packs that no index names.
@@ -214,7 +220,8 @@ func (r repository) checkNotEmpty(ctx context.Context, m *manifest) error {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		content := &firstContent{tar: !m.Dump, stop: cancel}
-		if err := p.Dump(ctx, m.ID, m.pathOf(""), content); !content.found {
+		err := p.Dump(ctx, m.ID, m.pathOf(""), content)
+		if !content.found {
 			return cmp.Or(err, errors.New("the backup is empty"))
 		}
 		return nil

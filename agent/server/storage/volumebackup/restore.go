@@ -223,7 +223,8 @@ func authorizeRestore(p *api.Permissions, state *fsm.Snapshot, c *fsm.RestoreVol
 		for _, b := range state.VolumeBindingsOn(id, name) {
 			foreign = foreign || api.NamespaceOf(b.Job) != api.NamespaceOf(c.Backup.Job)
 		}
-		if denied := p.Require(api.CapNode, api.AllNamespaces); foreign && denied != nil {
+		denied := p.Require(api.CapNode, api.AllNamespaces)
+		if foreign && denied != nil {
 			return fmt.Errorf("volume %s is a host volume or is used by another namespace: %w", name, denied)
 		}
 	}

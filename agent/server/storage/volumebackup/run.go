@@ -74,7 +74,8 @@ func (s *Service) newRun(v fsm.BackedUpVolume, to store) *run {
 		}}
 }
 
-// runDue does the work that is due. It only returns the errors for which the row has no time to try again.
+// runDue does the work that is due. It doesn't return the error of a failed backup, because the row records that
+// failure and schedules the retry.
 func (s *Service) runDue(ctx context.Context, v fsm.BackedUpVolume, from *source, to string) error {
 	ctx, store, end, err := s.beginIn(ctx, to)
 	if err != nil {
@@ -98,15 +99,17 @@ func (s *Service) runDue(ctx context.Context, v fsm.BackedUpVolume, from *source
 			return err
 		}
 		s.dispatcher.AwaitNode(ctx, from.NodeID)
-		if _, away := s.dispatcher.WorkerOf(from.NodeID); away != nil && r.now().Before(nextBackup(r.status, false)) {
-			return away // The node may be restarting.
+		_, unreachable := s.dispatcher.WorkerOf(from.NodeID)
+		if unreachable != nil && r.now().Before(nextBackup(r.status, false)) {
+			return unreachable // The node may be restarting.
 		}
 		if refused := r.checkLimit(from); refused != nil {
 			_ = r.failed(refused)
 			return err
 		}
 		quiet := r.status.LastGood.IsZero() && r.status.Error == "" && r.status.Failures < quietFailures
-		if m, _ := s.backUp(ctx, r, from, func(api.VolumeBackupProgress) {}); m == nil && quiet {
+		m, _ := s.backUp(ctx, r, from, func(api.VolumeBackupProgress) {}) // r.status has the error.
+		if m == nil && quiet {
 			r.status.Error = ""
 		}
 		return err
@@ -231,7 +234,7 @@ func (r *run) failed(err error) error {
 
 // blocked is like failed for an attempt that couldn't begin. That has paused nothing, so the delay doesn't grow.
 func (r *run) blocked(err error) error {
-	r.status.Failures = max(r.status.Failures, quietFailures) - 1
+	r.status.Failures = max(r.status.Failures, quietFailures) - 1 // failed adds the 1 again.
 	return r.failed(err)
 }
 
@@ -256,7 +259,7 @@ func (r *run) check(ctx context.Context, repo repository, subset string) error {
 	}
 	// Another cluster's repository also looks damaged while that cluster prunes it.
 	if len(backups) == 0 || backups[0].fromThisCluster() {
-		_ = repo.put(ctx, repo.record(damageFile), nil) // If the store is full, the row knows.
+		_ = repo.put(ctx, repo.record(damageFile), nil) // This fails if the store is full. The row also records damage.
 	}
 	return err
 }
@@ -323,8 +326,11 @@ func (r *run) backUp(ctx context.Context, from *source, node *api.Node, call nod
 	r.setLast(m)
 	r.status.Failures, r.status.Error = 0, ""
 	r.status.Damage = ""
-	if err := r.save(ctx); err != nil || r.status.CheckError != "" {
+	if err := r.save(ctx); err != nil {
 		return m, err
+	}
+	if r.status.CheckError != "" { // Keep the old backups while the repository can't be checked.
+		return m, nil
 	}
 	err = r.deleteExpired(ctx, repo)
 	if err != nil { // This is no reason for an early retry, which would only add more data.
@@ -350,9 +356,11 @@ func (r *run) open(ctx context.Context, namespace string) (repository, []string,
 			return repo, files, repo.tidy(ctx)
 		}
 		// An interrupted first backup can go. Snapshots stay, in case somebody has only deleted their manifests.
-		if snapshots, err := repo.files(ctx, "snapshots"); err != nil {
+		snapshots, err := repo.files(ctx, "snapshots")
+		if err != nil {
 			return repo, nil, err
-		} else if len(snapshots)+len(own) == 0 {
+		}
+		if len(snapshots)+len(own) == 0 {
 			return repo, nil, repo.rollBack(ctx, nil)
 		}
 	}
@@ -457,7 +465,8 @@ func (r *run) checkNew(ctx context.Context, m *manifest, earlier []*manifest) er
 
 // undo deletes what a failed attempt has added, so that failures don't fill the store. It returns the error to report.
 func (r *run) undo(ctx context.Context, repo repository, before []string, cause error) error {
-	if err := repo.rollBack(repo.leadership, before); err != nil || len(before) == 0 {
+	err := repo.rollBack(repo.leadership, before)
+	if err != nil || len(before) == 0 {
 		return cause // Anything that is left goes with the next prune.
 	}
 	if err := r.check(ctx, repo, ""); isDamage(err) {

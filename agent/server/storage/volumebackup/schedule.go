@@ -29,7 +29,8 @@ const (
 	readBackParts    = 7
 )
 
-// nextBackup returns when a backup should start. If the volume isn't ready, the attempt will probably only tell why.
+// nextBackup returns when a backup should start. If the volume isn't ready, that time is later. The attempt will
+// then probably fail, but its error tells the user why there is no backup.
 func nextBackup(s fsm.VolumeStore, ready bool) time.Time {
 	due := api.Latest(s.LastGood.Add(s.Every), s.Since)
 	failedSinceStop := s.Failures != 0 && !s.FailedAt.Before(s.Stopped)
@@ -62,7 +63,11 @@ func backupDue(state *fsm.Snapshot, v *source, s fsm.VolumeStore, now time.Time)
 	case s.StartedOver() || now.Before(nextBackup(s, true)):
 		return false
 	case !s.Stopped.IsZero():
-		return v.stopped(state) && !now.Before(nextBackup(s, v.check(state) == nil))
+		if !v.stopped(state) {
+			return false
+		}
+		ready := v.check(state) == nil
+		return !now.Before(nextBackup(s, ready))
 	}
 	return !now.Before(nextBackup(s, v.ready(state)))
 }

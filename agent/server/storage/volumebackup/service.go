@@ -73,8 +73,9 @@ func New(r *replica.Replica, keyring *keyring.Service, audit *audit.Service, dis
 
 // Lead runs the backups and checks when they are due.
 func (s *Service) Lead(l *replica.Leadership) {
-	l.Go((&scheduleLoop{State: s.replica.LoopState("volume-backup"), stores: s.addresses, work: s.runDue,
-		followLogs: s.followLogs, baseDue: s.baseDue}).Run)
+	schedule := &scheduleLoop{State: s.replica.LoopState("volume-backup"), stores: s.addresses, work: s.runDue,
+		followLogs: s.followLogs, baseDue: s.baseDue}
+	l.Go(schedule.Run)
 	l.Go(s.verifySuspects)
 }
 
@@ -149,8 +150,9 @@ func (s *Service) beginIn(ctx context.Context, to string) (_ context.Context, _ 
 	return nil, store{}, nil, failure("the store is no longer configured")
 }
 
-// orLeaderChange returns the error of work in the stores, unless this server no longer leads. The work may notice that
-// first, in any of many ways, such as a node that has left. The new error tells the caller to ask the next leader.
+// orLeaderChange returns err, unless this server no longer leads. Work in the stores can then fail in many ways, for
+// example because a node has disconnected. So it replaces err with an error that tells the caller to ask the new
+// leader.
 func orLeaderChange(ctx context.Context, stores []store, err error) error {
 	if err == nil {
 		return nil

@@ -54,7 +54,8 @@ func findSources(s *fsm.Snapshot) (found sources, asked bool) {
 // addOrphan adds a volume whose job or task is gone, until it has had its last backup. The job and the task of such a
 // source only have their names.
 func (found sources) addOrphan(s *fsm.Snapshot, v fsm.BackedUpVolume) {
-	w, every := v.Writer, time.Duration(0)
+	w := v.Writer
+	var every time.Duration
 	for _, store := range v.Stores {
 		every = max(every, store.Every)
 	}
@@ -161,8 +162,8 @@ func (found sources) addSlots(s *fsm.Snapshot, task source, request int) {
 	}
 }
 
-// mounts reports whether an instance uses the volume. During an update, the node's volume of that name may be a
-// stranger's.
+// mounts reports whether an instance uses the volume. During an update, an instance of the old version may not use
+// it, and the volume of that name on its node may belong to somebody else.
 func mounts(s *fsm.Snapshot, row model.AllocationRow, volume string) bool {
 	return view.TaskOf(s, &row).Uses(volume)
 }

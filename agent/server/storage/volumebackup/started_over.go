@@ -31,7 +31,8 @@ func (r *run) settleSystem(m *manifest, from *source, running uint64) error {
 			expected = cmp.Or(expected, other.System)
 		}
 	}
-	if expected != 0 && cmp.Or(running, r.status.Log.System, expected) != expected {
+	current := cmp.Or(running, r.status.Log.System, expected)
+	if expected != 0 && current != expected {
 		return errStartedOver(m)
 	}
 	if from.policy.Continuous != "" || !from.active {
@@ -40,14 +41,15 @@ func (r *run) settleSystem(m *manifest, from *source, running uint64) error {
 	return nil
 }
 
-// checkSystem looks into a backup that is no base. A database may start over, and stop before it has ever answered.
+// checkSystem reads the system identifier from the files of a backup that is not a base. settleSystem misses a
+// database that has started over and then stopped without ever answering.
 func (r *run) checkSystem(ctx context.Context, m *manifest) error {
 	bases := where(r.backups, func(b *manifest) bool { return b.Log != nil && b.Log.System == m.System })
 	if m.Log != nil || len(bases) == 0 {
 		return nil
 	}
 	control, err := m.readControl(ctx, bases[0].Log.Directory)
-	if err == nil && pgwal.SystemOf(control) != m.System { // A doubt must not cost a backup.
+	if err == nil && pgwal.SystemOf(control) != m.System { // If the file can't be read, keep the backup.
 		return errStartedOver(m)
 	}
 	return nil

@@ -205,15 +205,17 @@ func failure(format string, args ...any) error {
 	return public{api.Errorf(api.CodeConflict, format, args...)}
 }
 
+// public marks an error that says nothing about the store.
 type public struct{ error }
 
 func (p public) Unwrap() error { return p.error }
 
 // errorFor hides what an error may say about the operator's infrastructure, unless the caller sees all namespaces.
 func errorFor(p *api.Permissions, err error) error {
-	if shown, ok := errors.AsType[public](err); err == nil || p.SeesAll() {
+	if err == nil || p.SeesAll() {
 		return err
-	} else if ok {
+	}
+	if shown, ok := errors.AsType[public](err); ok {
 		return shown
 	}
 	return failure("the store failed: ask an operator for details")

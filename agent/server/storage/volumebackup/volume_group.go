@@ -90,9 +90,8 @@ func (r *nodeRecovery) groupOf(volume string) *volumeGroup {
 	}
 	for i := range r.plan.Steps {
 		step := &r.plan.Steps[i]
-		if step.Action != api.RecoverRestore || !slices.ContainsFunc(bindings, func(b api.VolumeBinding) bool {
-			return b.NodeID == r.plan.NodeID && b.Volume == step.Volume
-		}) {
+		ofStep := func(b api.VolumeBinding) bool { return b.NodeID == r.plan.NodeID && b.Volume == step.Volume }
+		if step.Action != api.RecoverRestore || !slices.ContainsFunc(bindings, ofStep) {
 			continue
 		}
 		g.restores = append(g.restores, step)
@@ -112,7 +111,7 @@ func (r *nodeRecovery) tiedTo(volume string) []api.VolumeBinding {
 		}
 	}
 	tied := r.state.VolumeBindingsOn(r.plan.NodeID, volume)
-	for i := 0; i < len(tied); i++ {
+	for i := 0; i < len(tied); i++ { // tied grows during the loop.
 		key, _ := r.unitOf(tied[i])
 		next := byUnit[key]
 		if tied[i].NodeID == r.plan.NodeID {
@@ -128,7 +127,8 @@ func (r *nodeRecovery) tiedTo(volume string) []api.VolumeBinding {
 	return tied
 }
 
-// unitOf names what a binding ties to its node, and returns the instances of that. The key is "" if it ties nothing.
+// unitOf returns the instances that a binding ties to its node, and a key for them. That is one instance, or the whole
+// job if it runs together. The key is "" if the binding ties nothing.
 func (r *nodeRecovery) unitOf(b api.VolumeBinding) (key string, instances []scheduler.TaskOfJob) {
 	j := r.state.Job(b.Job).ForSlot(b.Slot)
 	if j == nil { // It was purged, and may have run together.
@@ -189,7 +189,8 @@ func (g *volumeGroup) lacksDisk(n *api.Node, load api.NodeLoad, all []*volumeGro
 			}
 		}
 	}
-	if free := (load.DiskTotal - load.Disk) << 20; load.DiskTotal > 0 && needed > free {
+	free := (load.DiskTotal - load.Disk) << 20 // MiB to bytes
+	if load.DiskTotal > 0 && needed > free {
 		return fmt.Sprintf("it needs %s of disk space, and has %s", wording.Size(needed), wording.Size(free))
 	}
 	return ""

@@ -36,11 +36,11 @@ func volumeJobs(v *api.VolumeView) (jobs []string) {
 // is managed by the users of that namespace. All other volumes are treated as part of their node.
 func authorizeVolume(p *api.Permissions, c api.Capability, v *api.VolumeView) error {
 	namespaces := volumeNamespaces(v)
+	isHidden := func(namespace string) bool { return !p.Allows(api.CapRead, namespace) }
 	switch {
 	case p.Allows(api.CapNode, api.AllNamespaces):
 		return nil
-	case !v.Gone && v.Made == nil,
-		slices.ContainsFunc(namespaces, func(namespace string) bool { return !p.Allows(api.CapRead, namespace) }):
+	case !v.Gone && v.Made == nil, slices.ContainsFunc(namespaces, isHidden):
 		return fmt.Errorf("volume %s is a host volume or is used by another namespace: %w", v.Name,
 			p.Require(api.CapNode, api.AllNamespaces))
 	}
@@ -52,7 +52,7 @@ func authorizeVolume(p *api.Permissions, c api.Capability, v *api.VolumeView) er
 	return nil
 }
 
-// authorizeSwap checks that the caller may give the jobs of a volume other files, which they may run.
+// authorizeSwap checks that the caller may replace the files of a volume. Its jobs may execute those files.
 func authorizeSwap(p *api.Permissions, s *fsm.Snapshot, v *api.VolumeView) error {
 	if err := authorizeVolume(p, api.CapExec, v); err != nil {
 		return err

@@ -93,9 +93,9 @@ func (c *catalog) delete(ctx context.Context, v *api.VolumeView, noUndo bool,
 	}
 	if err := c.awaitUnused(ctx, n, v.Name); err != nil {
 		change.Step = model.VolumeOffer
-		if _, again := worker.Volume(context.WithoutCancel(ctx), change); again != nil {
+		if _, offerErr := worker.Volume(context.WithoutCancel(ctx), change); offerErr != nil {
 			return nil, api.Errorf(api.CodeOf(err), "%w. The volume will be available again in 30 seconds (%w)", err,
-				again)
+				offerErr)
 		}
 		return nil, err
 	}
@@ -234,7 +234,8 @@ func (s *Service) DeleteVolume(ctx context.Context, name string, r api.VolumeRem
 	if r.Copy != "" {
 		return s.erase(ctx, name, r, w)
 	}
-	snapshot, node := s.replica.Snapshot(), (*api.Node)(nil)
+	snapshot := s.replica.Snapshot()
+	var node *api.Node
 	if r.Node != "" {
 		var err error
 		node, err = s.dispatcher.FindNode(snapshot, r.Node)

@@ -46,7 +46,8 @@ func (s *Service) HandOverVolume(ctx context.Context, name string, r api.VolumeH
 			return nil, err
 		}
 	}
-	return findOwned(filterVolumes(p, viewsNamed(p, s.replica.Snapshot(), name)), name, on)
+	views = viewsNamed(p, s.replica.Snapshot(), name)
+	return findOwned(filterVolumes(p, views), name, on)
 }
 
 // findOwned returns one of the volumes of a name, if they all have the same owner.

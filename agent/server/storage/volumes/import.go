@@ -36,7 +36,8 @@ func (s *Service) ImportVolume(ctx context.Context, name string, to api.VolumeLo
 	if err := authorizeImport(p, snapshot, asked.Namespaces[0], name, copies); err != nil {
 		return nil, err
 	}
-	id := fmt.Sprintf("%.8x", sha256.Sum256([]byte(name+" "+w.Who+" "+cmp.Or(w.RequestID, rand.Text()))))
+	request := name + " " + w.Who + " " + cmp.Or(w.RequestID, rand.Text()) // A retry gets the same ID.
+	id := fmt.Sprintf("%.8x", sha256.Sum256([]byte(request)))
 	isThis := func(m *api.VolumeMove) bool { return m.IsImport() && m.Backup.ID == id }
 	if m := latestMove(snapshot, isThis); m != nil { // This is a retry.
 		return view.FilterMove(p, m), nil

@@ -131,8 +131,9 @@ func (s *Service) mayStillWrite(ctx context.Context, snapshot *fsm.Snapshot, l *
 	return sign != "" || !c.SaysOff(l.Data.NodeID, l.Data.NodeName)
 }
 
-// probeHost returns the address at which only a node's machine can answer. In another network, its own address may be a
-// stranger's. An external address that several machines have is their router's.
+// probeHost returns the address at which to probe a node's machine. It prefers the external address, because the
+// private address may belong to another machine in this server's network. If several machines have the same external
+// address, that is their router, and probeHost returns the private address.
 func (s *Service) probeHost(snapshot *fsm.Snapshot, n *api.Node) string {
 	external := n.ExternalAddress()
 	for o := range snapshot.Nodes() {

@@ -21,8 +21,9 @@ func (s *Service) ListVolumes(ctx context.Context, q api.Query) ([]*api.VolumeVi
 			fsm.WatchKey{Table: fsm.TableVolumes}),
 		Get: func(snapshot *fsm.Snapshot) ([]*api.VolumeView, error) {
 			all := listViews(p, snapshot, q.Prefix)
+			isHidden := func(b api.VolumeBinding) bool { return !p.Sees(b.Job) }
 			for _, v := range all {
-				if !slices.ContainsFunc(v.Bindings, func(b api.VolumeBinding) bool { return !p.Sees(b.Job) }) {
+				if !slices.ContainsFunc(v.Bindings, isHidden) {
 					v.Backups = view.FilterVolumeBackups(p, snapshot.VolumeBackups(v.NodeID, v.Name))
 					v.BackupFault, _ = api.WorstBackupFault(v.Backups, s.replica.Time())
 					v.Rehearsal = snapshot.LastRehearsal(v.NodeID, v.Name)
@@ -163,7 +164,8 @@ func onlyView(found []*api.VolumeView, name, flag string) (*api.VolumeView, erro
 	case 1:
 		return found[0], nil
 	}
-	if !slices.ContainsFunc(found, func(v *api.VolumeView) bool { return v.NodeName != found[0].NodeName }) {
+	namesDiffer := slices.ContainsFunc(found, func(v *api.VolumeView) bool { return v.NodeName != found[0].NodeName })
+	if !namesDiffer {
 		var ids []string
 		for _, v := range found {
 			ids = append(ids, fmt.Sprintf("%.8s", v.NodeID))

@@ -143,7 +143,8 @@ func (s *Service) CancelVolumeMove(ctx context.Context, name string, from api.Vo
 	if _, err := s.replica.Apply(cancel, replica.UserOrigin(w)); err != nil {
 		return nil, err
 	}
-	return view.FilterMove(p, viewMove(cmp.Or(s.replica.Snapshot().VolumeMove(cancel.ID), found[0]))), nil
+	canceled := cmp.Or(s.replica.Snapshot().VolumeMove(cancel.ID), found[0])
+	return view.FilterMove(p, viewMove(canceled)), nil
 }
 
 // ListVolumeMoves implements api.Volumes.

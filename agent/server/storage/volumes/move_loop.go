@@ -67,7 +67,9 @@ func (v *moveLoop) Run(ctx context.Context) error {
 // drive advances the move step by step until it completes or fails.
 func (v *moveLoop) drive(ctx context.Context, id string) {
 	var furthest int64 // bytes
-	for failures, pause := 0, time.Duration(0); signal.Pause(ctx, pause); {
+	var pause time.Duration
+	failures := 0
+	for signal.Pause(ctx, pause) {
 		s := v.Machine.Snapshot()
 		m := s.VolumeMove(id)
 		if m == nil || m.Ended() {
@@ -84,7 +86,7 @@ func (v *moveLoop) drive(ctx context.Context, id string) {
 		}
 		pause = copyInterval
 		failures++
-		if failures%copyAttempts == 1 {
+		if failures%copyAttempts == 1 { // Log the first failure, and then about one a minute.
 			v.Logger.Warn("failed to move volume", "volume", m.Volume.Name, "stage", m.Stage, "error", err)
 		}
 		temporary := api.CodeOf(err) != api.CodeConflict && api.CodeOf(err) != api.CodeNotFound
@@ -257,7 +259,8 @@ func (v *moveLoop) copyUpload(ctx context.Context, m *api.VolumeMove, to rpc.Wor
 	if err == nil {
 		return nil
 	}
-	if _, cause := v.progress(ctx, m); api.CodeOf(cause) == api.CodeConflict { // It says more than a broken stream.
+	// Prefer the node's own error, which says more than that of the broken stream.
+	if _, cause := v.progress(ctx, m); api.CodeOf(cause) == api.CodeConflict {
 		return cause
 	}
 	return api.Errorf(api.CodeConflict, "%w", err)

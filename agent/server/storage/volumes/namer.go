@@ -51,7 +51,7 @@ func Name(state *fsm.Snapshot, jobs []*api.Job) error {
 	return nil
 }
 
-// NameAdded follows Name, for the volumes that the jobs have since got for the VOLUMEs of their images.
+// NameAdded names the volumes that were added to the jobs after Name, for the VOLUME instructions of their images.
 func NameAdded(state *fsm.Snapshot, jobs []*api.Job) {
 	for _, j := range jobs {
 		for _, r := range cloneVolumeRequests(j) {
@@ -199,8 +199,8 @@ func (v namer) name(r *api.VolumeRequest) (meaning, error) {
 
 // resolveFullName is like name for a source that is spelled as a volume's whole name.
 func (v namer) resolveFullName(source string) meaning {
-	asked, _ := api.AskedVolume("", source)
-	switch { // The job is valid.
+	asked, _ := api.AskedVolume("", source) // The job's validation has checked the name.
+	switch {
 	case asked.Label.Owner == "" || v.onHost(source):
 		return meaning{name: source}
 	case v.job.OwnVolume(asked.Label.Source) == source:
@@ -309,7 +309,8 @@ func (v namer) requested(source string) meaning {
 
 // neighbors returns the other jobs of the namespace, including those in this submission.
 func (v namer) neighbors() []*api.Job {
-	return slices.DeleteFunc(slices.AppendSeq(slices.Clone(v.others), v.state.Jobs()), func(j *api.Job) bool {
+	all := slices.AppendSeq(slices.Clone(v.others), v.state.Jobs())
+	return slices.DeleteFunc(all, func(j *api.Job) bool {
 		resubmitted := slices.ContainsFunc(v.others, func(e *api.Job) bool { return e.Name == j.Name && e != j })
 		otherJobHere := j.Name != v.job.Name && j.Namespace() == v.job.Namespace()
 		return resubmitted || j.Parent != "" || !otherJobHere
@@ -368,14 +369,16 @@ func (v namer) mayTake(source string) bool {
 		}
 	}
 	// If the name exists on several nodes, the scheduler keeps single writers apart.
-	keptApart := !v.job.Type.EveryNode() &&
-		!slices.ContainsFunc(writers(v.job, source), func(mode string) bool { return mode != api.AccessSingleWriter })
-	return free && !slices.ContainsFunc(v.neighbors(), func(j *api.Job) bool {
+	isShared := func(mode string) bool { return mode != api.AccessSingleWriter }
+	keptApart := !v.job.Type.EveryNode() && !slices.ContainsFunc(writers(v.job, source), isShared)
+	mayEndUpThere := func(j *api.Job) bool {
 		uses := slices.ContainsFunc(slices.Collect(ownRequests(j)),
 			func(r api.VolumeRequest) bool { return r.Source == name })
 		placed := len(slices.Collect(v.state.VolumeBindings(j.Name, name))) > 0
-		return uses && !j.Stopped && !(keptApart && placed)
-	})
+		staysElsewhere := keptApart && placed
+		return uses && !j.Stopped && !staysElsewhere
+	}
+	return free && !slices.ContainsFunc(v.neighbors(), mayEndUpThere)
 }
 
 // writers returns the access mode of each task that writes to the volume.
@@ -393,7 +396,8 @@ func ToCreate(s *fsm.Snapshot, jobs ...*api.Job) (out []api.NewVolume) {
 	for _, j := range jobs {
 		for _, t := range j.Tasks {
 			for i, r := range t.Volumes {
-				last := t.ForSlot(uint32(max(t.Count, 1) - 1)).Volumes[i]
+				lastSlot := uint32(max(t.Count, 1) - 1)
+				last := t.ForSlot(lastSlot).Volumes[i]
 				listed := slices.ContainsFunc(out, func(v api.NewVolume) bool { return v.Name == r.Source })
 				if !listed && (namer{s, j, nil}).isNew(last) {
 					out = append(out, api.NewVolume{Name: r.Source, Task: t.Name, Seed: j.SeedOf(r.Source).Source,
@@ -412,7 +416,8 @@ func (v namer) isNew(r api.VolumeRequest) bool {
 	return r.CreatesIfMissing() && new(v.state.OwnVolume(r.Source)).Home() == nil
 }
 
-// SameNameNotices tells a new job about the volumes that other jobs have under the sources of its new ones.
+// SameNameNotices returns a notice for each volume that a new job will create although another job in the namespace
+// already has a volume with the same source.
 func SameNameNotices(s *fsm.Snapshot, j *api.Job) (notices []api.Problem) {
 	if s.Job(j.Name) != nil {
 		return nil

@@ -11,8 +11,8 @@ import (
 	"cube/internal/model"
 )
 
-// recordLoop tells nodes whose their copies are, and which have been replaced. If only the servers knew, a restore of
-// the cluster could bring an old copy back into use.
+// recordLoop tells nodes who owns their copies, and which copies have been replaced. If only the servers knew, a
+// restore of the cluster could bring an old copy back into use.
 type recordLoop struct {
 	loop.State
 	Worker workerFunc

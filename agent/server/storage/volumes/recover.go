@@ -102,13 +102,14 @@ func placeFor(s *fsm.Snapshot, c spareCopy, views []*api.VolumeView, instance st
 
 // placeOfInstance is placeFor if the user chooses, or if the copy is a directory whose record is lost.
 func placeOfInstance(c spareCopy, views []*api.VolumeView, instance string) (*api.VolumeView, error) {
+	mayGetCopy := func(b api.VolumeBinding) bool {
+		if !c.volume().Namespaces.Allows(api.NamespaceOf(b.Job)) {
+			return false
+		}
+		return instance == "" || instance == b.Instance() || instance == api.ShortName(b.Instance())
+	}
 	bound := slices.DeleteFunc(slices.Clone(views), func(v *api.VolumeView) bool {
-		return !slices.ContainsFunc(v.Bindings, func(b api.VolumeBinding) bool {
-			if !c.volume().Namespaces.Allows(api.NamespaceOf(b.Job)) {
-				return false
-			}
-			return instance == "" || instance == b.Instance() || instance == api.ShortName(b.Instance())
-		})
+		return !slices.ContainsFunc(v.Bindings, mayGetCopy)
 	})
 	lost := slices.DeleteFunc(slices.Clone(bound), func(v *api.VolumeView) bool {
 		return !v.Gone && v.NodeStatus != api.NodeDown
@@ -204,7 +205,7 @@ func (s *Service) takePlaceOf(snapshot *fsm.Snapshot, c *fsm.RestoreVolume, from
 	c.Backup.Off = !s.dispatcher.Reaches(snapshot.Node(c.From))
 }
 
-// authorizeSpare checks that the caller may recover or erase a copy. That is as much as restoring a backup.
+// authorizeSpare checks that the caller may recover or erase a copy. That takes the same rights as a restore.
 func authorizeSpare(p *api.Permissions, c spareCopy) error {
 	if err := authorizeVolume(p, api.CapExec, &api.VolumeView{NodeVolume: c.volume()}); err != nil {
 		return err
@@ -237,8 +238,8 @@ func (s *Service) erase(ctx context.Context, name string, r api.VolumeRemoval,
 	if _, err := s.replica.Apply(permit, replica.UserOrigin(w)); err != nil {
 		return nil, err
 	}
-	if _, err := worker.Volume(ctx, model.VolumeChange{Step: model.VolumeErase, Name: name,
-		Copy: spare.id}); err != nil {
+	change := model.VolumeChange{Step: model.VolumeErase, Name: name, Copy: spare.id}
+	if _, err := worker.Volume(ctx, change); err != nil {
 		s.audit.RecordFailure(ctx, w.Audit, err)
 		return nil, withNode(n, err)
 	}

@@ -46,5 +46,6 @@ func (s *Service) Lead(l *replica.Leadership, backups BackupSender) {
 	moves := &moveLoop{State: s.replica.LoopState("volumes"), Worker: s.dispatcher.WorkerOf, Backups: backups,
 		Uploads: &s.uploads}
 	l.Go(moves.Run)
-	l.Go((&recordLoop{State: moves.State, Worker: moves.Worker}).Run)
+	records := &recordLoop{State: moves.State, Worker: moves.Worker}
+	l.Go(records.Run)
 }

@@ -39,8 +39,9 @@ func separateShared(state *fsm.Snapshot, jobs []*api.Job) error {
 	return nil
 }
 
-// meansShared decides what a source is. A job keeps what it has, whatever the nodes offer now. Nodes that are down and
-// directories that are unmounted count, or the job would get an empty volume.
+// meansShared reports whether a source names a shared directory rather than a volume. A source that the job already
+// uses keeps its meaning. The directories of nodes that are down count, and so do unmounted ones. Otherwise, the job
+// would get an empty volume.
 func (v namer) meansShared(source string) (bool, error) {
 	if mountsShared(v.job, source) || mountsShared(v.state.Job(v.job.Name), source) {
 		return true, nil

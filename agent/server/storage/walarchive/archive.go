@@ -98,11 +98,15 @@ func (a Archive) delete(ctx context.Context, pieces []piece) error {
 	}
 	ctx, cancel := untilStalled(ctx)
 	defer cancel()
-	err := a.Leads(ctx)
-	for i := 0; i < len(pieces) && err == nil; i++ {
-		err = a.Store.Delete(ctx, a.file(pieces[i]))
+	if err := a.Leads(ctx); err != nil {
+		return err
 	}
-	return err
+	for _, p := range pieces {
+		if err := a.Store.Delete(ctx, a.file(p)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Index lists the pieces of an archive.
@@ -199,7 +203,7 @@ type reader struct {
 	ctx     context.Context
 	archive Archive
 	pieces  []piece
-	hole    error // follows pieces
+	hole    error // returned after the last piece
 	read    piece // the latest one
 	unread  []byte
 }
@@ -210,7 +214,8 @@ func (r *reader) Read(p []byte) (int, error) {
 			return 0, cmp.Or(r.hole, io.EOF)
 		}
 		if err := r.next(); err != nil {
-			return 0, fmt.Errorf("%w", err) // A store's io.ErrUnexpectedEOF is not the end of the log.
+			// Wrap the error, so that callers don't take a store's io.ErrUnexpectedEOF for the end of the log.
+			return 0, fmt.Errorf("%w", err)
 		}
 	}
 	n := copy(p, r.unread)
@@ -243,7 +248,8 @@ func (r *reader) next() error {
 	return &BrokenError{r.read.end, r.read.until}
 }
 
-// Check returns a *BrokenError if the log has a hole after a position. It also reads one of several parts, from 1.
+// Check returns a *BrokenError if the log has a hole after a position. It also reads a share of the pieces: with
+// part 2 of 7 parts, it reads the second piece and every seventh after it.
 func (x Index) Check(ctx context.Context, from pgwal.LSN, part, parts int) error {
 	run, err := x.piecesFrom(from)
 	for i := part - 1; i < len(run) && err == nil; i += parts {
@@ -274,8 +280,13 @@ func (x Index) where(keep func(piece) bool) []piece {
 func (x Index) Merge(ctx context.Context) error {
 	run, err := x.piecesFrom(x.start())
 	for len(run) > 0 && err == nil {
-		n, hour := 1, run[0].until.Truncate(time.Hour)
-		for n < len(run) && run[n].end-run[0].start <= maxPiece && run[n].until.Truncate(time.Hour).Equal(hour) {
+		hour := run[0].until.Truncate(time.Hour)
+		n := 1 // how many pieces to merge
+		for n < len(run) {
+			fits := run[n].end-run[0].start <= maxPiece
+			if !fits || !run[n].until.Truncate(time.Hour).Equal(hour) {
+				break
+			}
 			n++
 		}
 		merged := piece{run[0].start, run[n-1].end, run[n-1].until}

@@ -23,7 +23,8 @@ import (
 	"cube/internal/model"
 )
 
-// maxAnswer is how many bytes a database may send for one command, or in one message. It belongs to a tenant.
+// maxAnswer is how many bytes a database may send for one command, or in one message. The database
+// belongs to a tenant, so it isn't trusted.
 const maxAnswer = 1 << 20
 
 // Instance is rpc.Worker.Exec for the allocation that runs a database.
@@ -83,13 +84,21 @@ func (i Instance) describe(ctx context.Context) (description, error) {
 	if failed && !noShell {
 		return description{}, cmp.Or(err, fmt.Errorf("the instance's shell exited with code %d", code))
 	}
-	f := strings.SplitN(text.String(), "\x00", 7)
-	if len(f) != 7 {
-		f = make([]string, 7)
+	const fields = 7 // describeScript ends each of its six values with a NUL, so an empty field follows.
+	f := strings.SplitN(text.String(), "\x00", fields)
+	if len(f) != fields {
+		f = make([]string, fields)
 	}
 	port, _ := strconv.ParseUint(f[2], 10, 16)
 	free, _ := strconv.ParseInt(f[3], 10, 64)
-	return description{cmp.Or(f[0], "postgres"), f[1], cmp.Or(uint16(port), 5432), free, f[4] != "", f[5] != ""}, nil
+	return description{
+		user:      cmp.Or(f[0], "postgres"),
+		password:  f[1],
+		port:      cmp.Or(uint16(port), 5432),
+		free:      free,
+		linkedLog: f[4] != "",
+		installed: f[5] != "",
+	}, nil
 }
 
 type limitedWriter struct {
@@ -107,7 +116,8 @@ func (w *limitedWriter) Write(p []byte) (int, error) {
 // connection is a session with PostgreSQL. It goes through a port forward, so it comes from the instance's own loopback
 // interface, which the official image trusts.
 type connection struct {
-	// PgConn only signs in. It would remember any number of parameters that the server reports later.
+	// After signing in, the session bypasses pgconn.PgConn, which would store any number of parameters that the
+	// server reports.
 	wire  *pgproto3.Frontend
 	conn  net.Conn
 	input limitedWriter
@@ -157,7 +167,8 @@ func (i Instance) connect(ctx context.Context, d description, database string) (
 	}
 	session, err := pgconn.ConnectConfig(ctx, config)
 	if err != nil {
-		return nil, connectError(d, err, cmp.Or(c.close(), context.Cause(ctx)))
+		forwardErr := c.close()
+		return nil, connectError(d, err, cmp.Or(forwardErr, context.Cause(ctx)))
 	}
 	greeting.over.Store(true)
 	c.wire = session.Frontend()
@@ -187,12 +198,21 @@ func (g *greetingFilter) Write(p []byte) (int, error) {
 	return g.to.Write(p)
 }
 
+// These are SQLSTATE codes. See the appendix "PostgreSQL Error Codes" of its manual.
+const (
+	classInvalidAuthorization = "28" // a prefix
+	codeInvalidCatalogName    = "3D000"
+	codeInsufficientPrivilege = "42501"
+	codeCannotConnectNow      = "57P03"
+	codeUndefinedFile         = "58P01"
+)
+
 func connectError(d description, err, forward error) error {
 	code := codeOf(err)
 	switch {
-	case code == "57P03":
+	case code == codeCannotConnectNow:
 		return ErrStarting
-	case strings.HasPrefix(code, "28"), code == "42501":
+	case strings.HasPrefix(code, classInvalidAuthorization), code == codeInsufficientPrivilege:
 		return refused("%v: POSTGRES_USER must be a superuser, whom pg_hba.conf allows to connect and to replicate from 127.0.0.1", plain(err))
 	case code != "":
 		return plain(err)
@@ -229,11 +249,13 @@ func codeOf(err error) string {
 
 var errProtocol = errors.New("the database sent an unexpected answer")
 
-// run sends a command, and passes the messages of its answer, of at most limit bytes, to handle. That may send more.
+// run sends a command, and passes each message of the answer to handle, which may send further messages. The answer
+// may have at most limit bytes.
 func (c *connection) run(ctx context.Context, command string, limit int64, handle func(pgproto3.BackendMessage)) error {
 	defer context.AfterFunc(ctx, func() { c.conn.Close() })()
 	c.input.remaining.Store(limit)
-	for c.wire.Send(&pgproto3.Query{String: command}); ; stall.Progress(ctx) {
+	c.wire.Send(&pgproto3.Query{String: command})
+	for {
 		_ = c.wire.Flush() // Receiving reports the failure.
 		message, err := c.wire.Receive()
 		if err != nil {
@@ -246,6 +268,7 @@ func (c *connection) run(ctx context.Context, command string, limit int64, handl
 			return nil
 		}
 		handle(message)
+		stall.Progress(ctx)
 	}
 }
 
@@ -253,7 +276,11 @@ func (c *connection) run(ctx context.Context, command string, limit int64, handl
 func (c *connection) query(ctx context.Context, command string, targets ...any) error {
 	stored := 0
 	err := c.run(ctx, command, maxAnswer, func(m pgproto3.BackendMessage) {
-		for row, ok := m.(*pgproto3.DataRow); ok && stored < min(len(targets), len(row.Values)); stored++ {
+		row, ok := m.(*pgproto3.DataRow)
+		if !ok {
+			return
+		}
+		for ; stored < min(len(targets), len(row.Values)); stored++ {
 			value := string(row.Values[stored])
 			if text, ok := targets[stored].(*string); ok {
 				*text = value

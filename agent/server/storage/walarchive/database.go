@@ -14,7 +14,7 @@ import (
 	"cube/internal/lib/pgwal"
 )
 
-// While the store is down, the log that waits for it may take one of backlogParts of the free disk space, within these
+// While the store is down, the log that waits for it may take 1/backlogParts of the free disk space, within these
 // limits in MiB. Beyond that, PostgreSQL gives up the slot.
 const (
 	backlogParts           = 5
@@ -91,7 +91,7 @@ func (d *Database) Prepare(ctx context.Context) error {
 
 func (i Instance) connectSQL(ctx context.Context, about description) (*connection, error) {
 	sql, err := i.connect(ctx, about, "postgres")
-	if codeOf(err) == "3D000" { // The user has dropped that database.
+	if codeOf(err) == codeInvalidCatalogName { // The user has dropped that database.
 		return i.connect(ctx, about, "template1")
 	}
 	return sql, err
@@ -168,7 +168,9 @@ func (d *Database) checkFiles(ctx context.Context, sql *connection) error {
 func (d *Database) reserve(ctx context.Context, sql *connection, unlimited bool) error {
 	var commands []string
 	if unlimited {
-		backlog := min(max(cmp.Or(d.about.free, maxBacklog<<10)>>10/backlogParts, minBacklog), maxBacklog)
+		freeKiB := cmp.Or(d.about.free, maxBacklog<<10)
+		freeMiB := freeKiB >> 10
+		backlog := min(max(freeMiB/backlogParts, minBacklog), maxBacklog)
 		commands = append(commands, fmt.Sprintf("ALTER SYSTEM SET max_slot_wal_keep_size = '%dMB'", backlog),
 			"SELECT pg_reload_conf()")
 	}
@@ -179,11 +181,15 @@ func (d *Database) reserve(ctx context.Context, sql *connection, unlimited bool)
 			strings.Join(d.config.AllSlots, ","), own),
 		fmt.Sprintf("SELECT pg_create_physical_replication_slot('%s', true) WHERE NOT EXISTS (SELECT%s AND %s)",
 			d.config.Slot, ourSlots, own))
-	err := d.config.Accepted(ctx)
-	for i := 0; i < len(commands) && err == nil; i++ {
-		err = sql.query(ctx, commands[i])
+	if err := d.config.Accepted(ctx); err != nil {
+		return err
 	}
-	return err
+	for _, command := range commands {
+		if err := sql.query(ctx, command); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (i Instance) runSQL(ctx context.Context, command string) error {
@@ -228,7 +234,7 @@ func (d *Database) Flushed(ctx context.Context) (pgwal.LSN, error) {
 // else all up to a result of Flushed, and possibly more. If the log is gone, the error is a GapError.
 func (d *Database) Read(ctx context.Context, from, to pgwal.LSN) ([]byte, error) {
 	c, wanted := d.replication, int(min(to-from, maxPiece/2))
-	const limit = 8 * maxPiece // More is on its way when the stream is told to stop.
+	const limit = 8 * maxPiece // The database keeps sending until it receives CopyDone.
 	data := make([]byte, 0, wanted+wanted/8)
 	var streaming, stopped bool
 	command := fmt.Sprintf("START_REPLICATION SLOT %s PHYSICAL %s", d.config.Slot, from)
@@ -250,7 +256,7 @@ func (d *Database) Read(ctx context.Context, from, to pgwal.LSN) ([]byte, error)
 		}
 	})
 	switch {
-	case codeOf(err) == "58P01":
+	case codeOf(err) == codeUndefinedFile:
 		return nil, GapError("PostgreSQL deleted its log before Cube could store it, so that the disk would not fill up")
 	case err != nil || !stopped:
 		return nil, cmp.Or(err, errProtocol)
@@ -261,7 +267,8 @@ func (d *Database) Read(ctx context.Context, from, to pgwal.LSN) ([]byte, error)
 // standbyStatus confirms the log before a position. The messages are described in the chapter "Streaming Replication
 // Protocol" of PostgreSQL's manual.
 func standbyStatus(stored pgwal.LSN) *pgproto3.CopyData {
-	m := make([]byte, 34)
+	const size = 34 // the type, three positions, a time and a flag
+	m := make([]byte, size)
 	m[0] = 'r'
 	binary.BigEndian.PutUint64(m[1:], uint64(stored)) // written
 	binary.BigEndian.PutUint64(m[9:], uint64(stored)) // flushed
@@ -269,9 +276,9 @@ func standbyStatus(stored pgwal.LSN) *pgproto3.CopyData {
 }
 
 // appendLog adds the bytes of an XLogData message, if they continue the data and fit into a piece. It never takes a
-// part of a message, because only those end where a crash leaves the log unchanged.
+// part of a message, because only the end of a message is a position before which a crash can't change the log.
 func appendLog(data []byte, start pgwal.LSN, message []byte) []byte {
-	const header = 25
+	const header = 25 // the type, two positions and a time
 	if len(message) < header || message[0] != 'w' {
 		return data
 	}

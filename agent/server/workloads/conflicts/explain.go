@@ -29,7 +29,8 @@ func (h holder) withFix(advice string) string {
 	return advice + ", or " + h.fix
 }
 
-// holderOf only names what is outside Cube for those who may use the machine anyway.
+// holderOf returns who causes a conflict. For a port or a subnet, it only names a container or a network outside Cube
+// if the job may use the host.
 func (c claims) holderOf(ctx context.Context, found model.Conflict) holder {
 	switch {
 	case found.Job != "":
@@ -109,8 +110,8 @@ func explainNetwork(c claim[api.JobNetwork], n *api.Node, found model.Conflict, 
 	return c.errorf("subnet %s overlaps %s on %s. %s", found.Subject, h.who, n.Name, h.withFix("Choose another subnet"))
 }
 
-// ignoredNames warns about the container names that have no effect. It does so once, because a Compose file may keep
-// the key for Compose's sake. current may be nil.
+// ignoredNames warns about the container names that have no effect. It warns only once, because the file may
+// need the key to also work with Compose. current may be nil.
 func ignoredNames(current, j *api.Job) (warnings []api.Problem) {
 	current = cmp.Or(current, &api.Job{})
 	for _, t := range j.Tasks {

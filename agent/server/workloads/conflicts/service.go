@@ -41,7 +41,7 @@ func New(dispatcher *dispatcher.Service) *Service {
 	return &Service{dispatcher: dispatcher, questions: semaphore.NewWeighted(maxQuestions)}
 }
 
-// Check refuses a project that none of its nodes can take. A node that doesn't answer counts as able to. The warnings
+// Check refuses a project that none of its nodes can take. A node that doesn't answer counts as free. The warnings
 // name the nodes on which a project would fail, and the container names that a job won't get.
 func (s *Service) Check(ctx context.Context, snapshot *fsm.Snapshot, jobs []*api.Job) ([]api.Problem, error) {
 	var warnings []api.Problem
@@ -61,7 +61,7 @@ func (s *Service) Check(ctx context.Context, snapshot *fsm.Snapshot, jobs []*api
 	return warnings, nil
 }
 
-// verdict says what is in a job's way on one node. The zero value means that nothing is known to be.
+// verdict says what is in a job's way on one node. The zero value means that no obstacle is known.
 type verdict struct {
 	obstacle *api.FieldError // keeps a task from starting
 	avoided  bool            // the scheduler knows the obstacle
@@ -140,7 +140,8 @@ func (s *Service) ask(ctx context.Context, n *api.Node, c claims) []model.Confli
 	return found
 }
 
-// candidates returns the ready nodes that the job could run on. It stays with its data, or else with its instances.
+// candidates returns the ready nodes that the job could run on. If the job has data, only the nodes with that data
+// count. If one of the candidates already runs the job, only that node counts.
 func candidates(snapshot *fsm.Snapshot, j *api.Job) (nodes []*api.Node) {
 	var tests []func(*api.Node) bool
 	var data []string

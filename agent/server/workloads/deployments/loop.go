@@ -68,8 +68,9 @@ func (d *Loop) Run(ctx context.Context) error {
 }
 
 func (d *Loop) pass(now time.Time) (loop.Wakeup, error) {
-	deployments, allocations, jobs := d.Watch(fsm.TableDeployments), d.Watch(fsm.TableAllocations),
-		d.Watch(fsm.TableJobs)
+	deployments := d.Watch(fsm.TableDeployments)
+	allocations := d.Watch(fsm.TableAllocations)
+	jobs := d.Watch(fsm.TableJobs)
 	evaluations := d.Watch(fsm.TableEvaluations)
 	active, at, err := d.Evaluate(now)
 	wake := loop.Wakeup{Changes: [4]<-chan struct{}{deployments}, At: at}
@@ -89,21 +90,21 @@ func (d *Loop) Evaluate(now time.Time) (active int, deadline time.Time, err erro
 	var moves []deployment.Step
 	checks := make(map[api.ID]deploymentCheck, table.NumActive())
 	table.Active(func(row *model.Deployment) bool {
-		j := d.lastChecks[row.ID]
-		if d.due(s, row, j, now) {
+		check := d.lastChecks[row.ID]
+		if d.due(s, row, check, now) {
 			var m *deployment.Step
-			j, m = evaluateDeployment(s, row, now)
+			check, m = evaluateDeployment(s, row, now)
 			if w := d.watches.byID[row.ID]; w != nil && acceptsVersion(m) {
 				w.ready.Notify()
 			} else if m != nil && len(moves) < maxTransitionsPerEntry {
 				moves = append(moves, *m)
 				d.log(row, m)
-				j = deploymentCheck{} // the transition invalidates the cached result
+				check = deploymentCheck{} // the transition invalidates the cached result
 			}
 		}
-		checks[row.ID] = j
-		if !j.next.IsZero() {
-			deadline = api.Earliest(deadline, j.next)
+		checks[row.ID] = check
+		if !check.next.IsZero() {
+			deadline = api.Earliest(deadline, check.next)
 		}
 		return true
 	})
@@ -145,17 +146,17 @@ func evaluateDeployment(s *fsm.Snapshot, row *model.Deployment, now time.Time) (
 	job := s.Job(row.Job)
 	_, healthy, worsened := s.CurrentHealth(row.Job)
 	v := Assess(s, row, now)
-	j := deploymentCheck{row: row.ModifyIndex, job: job.ModifyIndex, worsened: worsened, healthy: healthy, at: now,
+	check := deploymentCheck{row: row.ModifyIndex, job: job.ModifyIndex, worsened: worsened, healthy: healthy, at: now,
 		next: v.Next, awaitsDependent: v.AwaitsDependent, outage: unplacedByOutage(s, row.Job)}
 	if v.Step == "" {
 		// Instances that are placed after this check will have their own health deadlines. Schedule the next check
 		// early enough that none of those deadlines is missed.
 		if row.Status == api.DeploymentRunning {
-			j.next = api.Earliest(j.next, now.Add(shortestDeadline(job)))
+			check.next = api.Earliest(check.next, now.Add(shortestDeadline(job)))
 		}
-		return j, nil
+		return check, nil
 	}
-	return j, &deployment.Step{ID: row.ID, Seen: row.ModifyIndex, To: v.Step, Task: v.Task,
+	return check, &deployment.Step{ID: row.ID, Seen: row.ModifyIndex, To: v.Step, Task: v.Task,
 		Reason: reason.Join(transitionReason(s, &v), v.Advice), Healthy: v.Healthy, Tasks: v.Tasks}
 }
 

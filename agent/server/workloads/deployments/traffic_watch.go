@@ -35,8 +35,8 @@ const (
 // SampleReader asks all edges for their samples of a service. complete is false if one of them did not answer.
 type SampleReader func(ctx context.Context, s *fsm.Snapshot, service string) (_ []model.RequestSample, complete bool)
 
-// watchedTasks returns the tasks whose requests can fail the deployment. Nothing may keep a job from returning to a
-// stable version, from being restarted, or from being repaired.
+// watchedTasks returns the tasks whose requests can fail the deployment. It returns none for an automatic revert, a
+// restart or a repair, because failing requests must not block those.
 func watchedTasks(s *fsm.Snapshot, d *model.Deployment) (tasks []*api.Task) {
 	job := s.Job(d.Job)
 	if d.Status != api.DeploymentRunning || d.Before == 0 {
@@ -96,7 +96,8 @@ func (all *trafficWatches) update(l *Loop, s *fsm.Snapshot) {
 }
 
 // trafficWatch fails a deployment whose version fails clearly more requests than the old one. It also takes the steps
-// that accept the version, so that they rest on fresh samples. The edges keep those, so a new leader has them too.
+// that accept the version, so that they rest on fresh samples. The edges keep the samples, so a new leader has them
+// too.
 type trafficWatch struct {
 	loop  *Loop
 	id    api.ID
@@ -185,8 +186,11 @@ func (w *trafficWatch) compare(ctx context.Context, s *fsm.Snapshot, d *model.De
 	for _, t := range tasks {
 		samples, complete := w.loop.ReadSamples(ctx, s, api.ServiceName(d.Job, t.Name))
 		now := w.loop.Now()
-		old, next := split(s, d, samples, now.Sub(d.CreatedAt), min(now.Sub(d.Since), now.Sub(w.countFrom)))
-		c, busy := rollout.Compare(old, next), rollout.Busy(old, now.Sub(d.CreatedAt))
+		deploymentAge := now.Sub(d.CreatedAt)
+		maxAge := min(now.Sub(d.Since), now.Sub(w.countFrom))
+		old, next := split(s, d, samples, deploymentAge, maxAge)
+		c := rollout.Compare(old, next)
+		busy := rollout.Busy(old, deploymentAge)
 		// Errors that have stopped don't count, however many there were. The program may have been warming up.
 		if c.Worse() && stillFails(next) {
 			f.worse = c.Reason(t.Name)
@@ -206,7 +210,8 @@ func (w *trafficWatch) compare(ctx context.Context, s *fsm.Snapshot, d *model.De
 	return f
 }
 
-// unprovenReason is set for a fix that hasn't helped. It may be deployed, but a revert must find the good version.
+// unprovenReason returns a reason if the new version replaces an unstable one, and still fails more requests than the
+// last stable version. The deployment may then succeed, but a revert must still lead to that stable version.
 func unprovenReason(s *fsm.Snapshot, d *model.Deployment, task string, all, next []model.RequestSample) api.Reason {
 	stable, before := s.RevertTarget(d.Job, ""), s.JobVersion(d.Job, d.Before)
 	if stable == nil || before == nil || before.Stable {
@@ -244,21 +249,22 @@ func anyServiceDown(s *fsm.Snapshot, job *api.Job) bool {
 }
 
 // split sorts the samples, newest first, and divides them. The old samples are from the versions that were running when
-// the deployment began. If there are too few, it adds samples of earlier versions. began and countFrom are ages.
+// the deployment began. If there are too few, it adds samples of earlier versions. Samples of the new
+// version only count up to maxAge.
 func split(s *fsm.Snapshot, d *model.Deployment, samples []model.RequestSample,
-	began, countFrom time.Duration) (old, next []model.RequestSample) {
+	deploymentAge, maxAge time.Duration) (old, next []model.RequestSample) {
 	slices.SortFunc(samples, func(a, b model.RequestSample) int { return cmp.Compare(a.Age, b.Age) })
 	found, rejected := map[uint64]bool{d.Before: true}, map[uint64]bool{}
 	for _, earlier := range s.Deployments().OfJob(d.Job) {
 		rejected[earlier.Version] = earlier.Status == api.DeploymentFailed || earlier.Status == api.DeploymentReverted
 	}
 	for _, x := range samples {
-		if x.Age < began && !rejected[x.Version] {
+		if x.Age < deploymentAge && !rejected[x.Version] {
 			found[x.Version] = true
 		}
 		fillsBaseline := len(old) < minBaseline && !rejected[x.Version]
 		switch {
-		case x.Version == d.Version && x.Age <= countFrom:
+		case x.Version == d.Version && x.Age <= maxAge:
 			next = append(next, x)
 		case x.Version < d.Version && (found[x.Version] || fillsBaseline):
 			old = append(old, x)

@@ -187,26 +187,27 @@ func (j *journal) Events(ctx context.Context, r api.EventRequest, send func(api.
 	after, evicted := j.start(p, &r, match)
 	heartbeatTimer := time.NewTimer(api.EventHeartbeat)
 	defer heartbeatTimer.Stop()
-	for begun, beat := false, true; ; begun = true {
+	heartbeatDue := true // Send the first batch even if it is empty.
+	for first := true; ; first = false {
 		appended := j.appended.Wait() // subscribe before reading so that no event is missed
 		events, upTo, err := j.read(after, match)
 		switch {
-		case err != nil && begun:
+		case err != nil && !first:
 			return api.Errorf(api.CodeTooOld,
 				"the subscriber fell behind: some events after index %d are no longer available", after)
 		case err != nil:
 			return err
 		}
-		if !begun {
+		if first {
 			events = append(evicted, events...)
 		}
 		more := upTo > after && !j.isCaughtUp(upTo)
 		after = upTo
-		if beat || len(events) > 0 {
+		if heartbeatDue || len(events) > 0 {
 			if err := send(api.EventBatch{Index: upTo, Events: j.views(events)}); err != nil {
 				return err
 			}
-			beat = false
+			heartbeatDue = false
 			heartbeatTimer.Reset(api.EventHeartbeat)
 		}
 		if !more && !r.Follow {
@@ -221,7 +222,7 @@ func (j *journal) Events(ctx context.Context, r api.EventRequest, send func(api.
 		select {
 		case <-appended:
 		case <-heartbeatTimer.C:
-			beat = true
+			heartbeatDue = true
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -229,7 +230,7 @@ func (j *journal) Events(ctx context.Context, r api.EventRequest, send func(api.
 }
 
 // start returns the index after which a reader begins, and the evicted events to send first. A reader of the whole
-// cluster gets none of those, because it would take them for everything that happened at the time.
+// cluster gets no evicted events. Only some of them are kept, and the reader would take those for the full history.
 func (j *journal) start(p *api.Permissions, r *api.EventRequest, match func(*model.Event) bool) (uint64,
 	[]model.Event) {
 	if r.After != nil {

@@ -65,7 +65,8 @@ func causesFirst(entries []*model.TimelineEntry) (out []*model.TimelineEntry) {
 			effects = append(effects, &moved)
 			return true
 		})
-		out = append(append(out, cause), effects...)
+		out = append(out, cause)
+		out = append(out, effects...)
 	}
 	return out
 }

@@ -23,7 +23,7 @@ type admission struct {
 	purpose images.Purpose
 	// The user's consent; see api.Submission.
 	acceptPublic, acceptHostAccess []string
-	// whatIf leaves out whether the cluster could take the jobs, for a question that assumes another cluster.
+	// whatIf skips the checks of whether the cluster can take the jobs, because a simulation may change the cluster.
 	whatIf bool
 	// onlySeeds ends the admission once the volumes are known, because nothing has been built or packed yet.
 	onlySeeds bool
@@ -131,7 +131,8 @@ func (s *Service) checkCluster(ctx context.Context, a *admission) error {
 	return ingress.CheckWebPorts(ctx, snapshot, a.jobs...)
 }
 
-// checkConsent refuses to open a door unasked. Consent to a loss of data is the guard's business.
+// checkConsent refuses a public database port or access to the host without the user's consent. A dry run only warns.
+// The state machine's guard checks the consent to a loss of data.
 func (s *Service) checkConsent(ctx context.Context, a *admission) error {
 	snapshot := s.replica.Snapshot()
 	public := checkPublicDatabases(snapshot, a.jobs, a.acceptPublic)
@@ -203,7 +204,8 @@ func (s *Service) seal(ctx context.Context, a *admission) error {
 	return nil
 }
 
-// inadmissibleVersions returns the value for Job.NoRevertTo. An automatic revert has nobody to ask.
+// inadmissibleVersions returns the value for Job.NoRevertTo: the versions that would need other rights or the
+// user's consent. An automatic revert can't ask for consent, so it must skip them.
 func (s *Service) inadmissibleVersions(ctx context.Context, snapshot *fsm.Snapshot, j *api.Job) []uint64 {
 	versions := s.access.NewHostCheck(ctx).ForbiddenVersions(j.Name)
 	for _, v := range snapshot.Versions(j.Name) {

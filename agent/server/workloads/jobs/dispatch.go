@@ -30,8 +30,9 @@ func (s *Service) DispatchJob(ctx context.Context, name string, r api.DispatchRe
 		return nil, err
 	}
 	snapshot := s.replica.Snapshot()
-	// A repetition gets its run, even if the node or the quota has gone since.
-	if err := s.resolveChoices(snapshot, name, &r); err != nil && !snapshot.Launches().Knows(name, r.ID) {
+	// A repeated request returns its existing run, even if the node or the quota has gone since.
+	err := s.resolveChoices(snapshot, name, &r)
+	if err != nil && !snapshot.Launches().Knows(name, r.ID) {
 		return nil, err
 	}
 	request := launch.Request{Name: name, Dispatch: &r, By: access.Submitter(ctx)}
@@ -60,8 +61,11 @@ func checkChoices(snapshot *fsm.Snapshot, j *api.Job, r *api.DispatchRequest) er
 	quota, n := snapshot.Quota(j.RootNamespace()).Quota, snapshot.Node(r.Node)
 	for _, t := range j.Tasks {
 		size := r.Resources.ApplyTo(t).Reserved()
-		allowed := api.Resources{CPU: *cmp.Or(quota.CPU, &size.CPU), Memory: *cmp.Or(quota.Memory, &size.Memory),
-			Disk: size.Disk}
+		allowed := api.Resources{ // Without a limit in the quota, the run's own size is allowed.
+			CPU:    *cmp.Or(quota.CPU, &size.CPU),
+			Memory: *cmp.Or(quota.Memory, &size.Memory),
+			Disk:   size.Disk,
+		}
 		if what, wanted, limit := size.Shortfall(allowed); what != "" && r.Resources != (api.RunSize{}) {
 			return api.Errorf(api.CodeInvalid, "the run's %[1]s (%[2]s) is above the whole quota of namespace %[3]s (%[4]s). Ask for less, or have an admin run 'cube namespace set %[3]s -%[1]s'", what, wanted, j.RootNamespace(), limit)
 		}
@@ -136,10 +140,12 @@ func offers(snapshot *fsm.Snapshot, j *api.Job, o scheduler.Options) *api.Offers
 	return out
 }
 
-// sizeOf returns what the instances of a run reserve when as many go at once as may.
+// sizeOf returns what the instances of a run reserve when the most that are allowed run at once.
 func sizeOf(j *api.Job) (size api.Resources, instances int64) {
 	for _, t := range j.Tasks {
-		each, n := t.Reserved(), int64(min(t.Count, cmp.Or(t.Parallel, t.Count)))
+		each := t.Reserved()
+		parallel := cmp.Or(t.Parallel, t.Count)
+		n := int64(min(t.Count, parallel))
 		size = size.Add(api.Resources{CPU: n * each.CPU, Memory: n * each.Memory, Disk: n * each.Disk})
 		instances += n
 	}

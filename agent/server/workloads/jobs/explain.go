@@ -105,7 +105,9 @@ func rowsToExplain(snapshot *fsm.Snapshot, job, task string, only *int) (rows []
 		}
 		// Find the latest allocation in each slot, comparing versions before IDs. This way, a failed replacement stays
 		// in the list until the instance it was meant to replace is updated to a later version.
-		if last := latest[row.Slot]; cmp.Or(cmp.Compare(row.Version, last.Version), cmp.Compare(row.ID, last.ID)) > 0 {
+		last := latest[row.Slot]
+		order := cmp.Or(cmp.Compare(row.Version, last.Version), cmp.Compare(row.ID, last.ID))
+		if order > 0 {
 			latest[row.Slot] = row
 		}
 	}

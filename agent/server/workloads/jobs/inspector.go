@@ -50,7 +50,8 @@ func (in *inspector) problems() (found []api.Problem) {
 	for j := range in.Jobs() {
 		summary := in.Summary(j.Name)
 		for _, p := range slices.Concat(in.taskProblems(j, &summary), workProblems(in.Snapshot, j, &summary, in.now)) {
-			// A broken periodic job launches many runs that fail in the same way. Their names sort by time.
+			// A broken periodic job launches many runs that fail in the same way. Their names sort by time, so a later
+			// problem replaces an earlier one. But a warning doesn't replace an error.
 			if at, seen := index[p.ID]; !seen || p.ID == "" {
 				index[p.ID] = len(found)
 				found = append(found, p)
@@ -72,8 +73,8 @@ func (in *inspector) problem(j *api.Job) (p api.Problem, found bool) {
 	if all := in.taskProblems(j, &summary); len(all) > 0 {
 		p, found = all[0], true
 	}
-	if work := workProblem(in.Snapshot, j, &summary, in.now); work != nil &&
-		(p.Severity != api.SeverityError || in.ReleaseWait(j).Failed) {
+	work := workProblem(in.Snapshot, j, &summary, in.now)
+	if work != nil && (p.Severity != api.SeverityError || in.ReleaseWait(j).Failed) {
 		return *work, true
 	}
 	return wording.WithRouteFailures(p, summary.RouteFailures), found
@@ -188,7 +189,7 @@ func (in *inspector) laterRunCompleted(j *api.Job) (found bool) {
 	return found
 }
 
-// sickInstances sorts the instances of one task that are not well.
+// sickInstances groups the instances of one task by their kind of problem.
 type sickInstances struct{ failing, unhealthy, slow, unreachable wording.FailingInstances }
 
 // scanInstances returns an entry for each task that has instances that are not ready.
@@ -227,6 +228,8 @@ func isUnreachable(row *model.AllocationRow) bool {
 // classifyInstance counts an instance in its group, unless it is just starting. The worst one is the group's example.
 func (in *inspector) classifyInstance(s *sickInstances, j *api.Job, row *model.AllocationRow, desired int) {
 	status, _ := in.AllocationStatusOf(row.ID)
+	startedAt := status.StartedAt * int64(time.Millisecond) // in nanoseconds, like CreatedAt
+	since := time.Unix(0, max(row.CreatedAt, startedAt))
 	group := &s.slow
 	switch {
 	case isUnreachable(row):
@@ -235,7 +238,7 @@ func (in *inspector) classifyInstance(s *sickInstances, j *api.Job, row *model.A
 		group = &s.failing
 	case row.Health == api.HealthUnhealthy:
 		group = &s.unhealthy
-	case in.now.Sub(time.Unix(0, max(row.CreatedAt, status.StartedAt*int64(time.Millisecond)))) < normalWait:
+	case in.now.Sub(since) < normalWait:
 		return
 	}
 	group.Count++
@@ -311,7 +314,9 @@ func (in *inspector) unplaced(j *api.Job, task string) *api.Explanation {
 
 // awaitedNode returns a node that would fit if it weren't down, unless another one only lacks room.
 func (in *inspector) awaitedNode(d *api.TaskDiagnosis) *api.NodeDiagnosis {
-	if !slices.ContainsFunc(d.Nodes[d.Nearest].Failures, func(f api.FilterFailure) bool { return !f.Kind.Numeric() }) {
+	isOtherThanCapacity := func(f api.FilterFailure) bool { return !f.Kind.Numeric() }
+	onlyLacksCapacity := !slices.ContainsFunc(d.Nodes[d.Nearest].Failures, isOtherThanCapacity)
+	if onlyLacksCapacity {
 		return nil
 	}
 	for i, n := range d.Nodes {

@@ -191,7 +191,8 @@ func jobInstances(snapshot *fsm.Snapshot, job *api.Job) iter.Seq[instance] {
 			next[rows[0].Task]++
 			for i := range rows {
 				r := &rows[i]
-				if !yield(instance{r.Task, r.Slot, i == 0, r.State(), r.ID, r.Node}) {
+				e := instance{task: r.Task, slot: r.Slot, current: i == 0, state: r.State(), id: r.ID, node: r.Node}
+				if !yield(e) {
 					return
 				}
 			}

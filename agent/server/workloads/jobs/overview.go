@@ -14,14 +14,25 @@ import (
 
 // JobOverview implements api.JobBrowser.
 func (s *Service) JobOverview(ctx context.Context, name string, q api.Query) (*api.JobOverview, api.ReadMeta, error) {
-	q.Wait = min(cmp.Or(q.Wait, ProblemRefresh), ProblemRefresh)
+	if q.Wait == 0 || q.Wait > ProblemRefresh {
+		q.Wait = ProblemRefresh
+	}
 	return readJob(ctx, s, name, q, func(snapshot *fsm.Snapshot, job *api.Job) (*api.JobOverview, error) {
-		problem := cmp.Or(problemOf(s.newJobInspector(snapshot), job), s.worstDataProblem(ctx, snapshot, job),
-			wording.UnconfirmedProblem(name, s.unconfirmed(snapshot, name)), s.images.MixedImages(name))
-		o := &api.JobOverview{JobRow: jobRow(snapshot, job, problem), SubmittedBy: job.SubmittedBy,
-			Origin: wording.Reason(job.Provenance()), Tasks: taskOverviews(snapshot, job),
-			Deployment: deployments.View(snapshot, snapshot.Deployment(name)), Periodic: job.Periodic,
-			Parameterized: job.Parameterized}
+		problem := cmp.Or( // The most important comes first.
+			problemOf(s.newJobInspector(snapshot), job),
+			s.worstDataProblem(ctx, snapshot, job),
+			wording.UnconfirmedProblem(name, s.unconfirmed(snapshot, name)),
+			s.images.MixedImages(name),
+		)
+		o := &api.JobOverview{
+			JobRow:        jobRow(snapshot, job, problem),
+			SubmittedBy:   job.SubmittedBy,
+			Origin:        wording.Reason(job.Provenance()),
+			Tasks:         taskOverviews(snapshot, job),
+			Deployment:    deployments.View(snapshot, snapshot.Deployment(name)),
+			Periodic:      job.Periodic,
+			Parameterized: job.Parameterized,
+		}
 		for _, lost := range s.secrets.LostSecrets(snapshot, job) {
 			o.Warnings = append(o.Warnings, wording.JobWarning(name, lost, ""))
 		}
@@ -29,11 +40,12 @@ func (s *Service) JobOverview(ctx context.Context, name string, q api.Query) (*a
 		if target := snapshot.RevertTarget(name, ""); target != nil {
 			o.RevertTo = target.Version
 		}
-		l := job.Launched
-		skippedRun := l != nil && l.Note != ""
-		if skippedRun && job.Periodic != nil {
-			o.Warnings = append(o.Warnings, wording.JobWarning(name,
-				"The run at "+job.Periodic.Local(l.Time)+" was not started: "+wording.Reason(l.Note), ""))
+		launch := job.Launched
+		hasLaunch := job.Periodic != nil && launch != nil
+		if hasLaunch && launch.Note != "" { // Note says why the run was skipped.
+			at := job.Periodic.Local(launch.Time)
+			message := "The run at " + at + " was not started: " + wording.Reason(launch.Note)
+			o.Warnings = append(o.Warnings, wording.JobWarning(name, message, ""))
 		}
 		if !job.Stopped && len(job.RouteClaims()) > 0 {
 			for _, v := range s.ingress.RouteViews(snapshot, job, s.ingress.EdgeViews(snapshot)) {
@@ -54,26 +66,26 @@ func taskOverviews(snapshot *fsm.Snapshot, job *api.Job) []api.TaskOverview {
 		}
 	}
 	slots := 0
-	for e := range jobInstances(snapshot, job) {
-		if !e.current {
+	for instance := range jobInstances(snapshot, job) {
+		if !instance.current {
 			continue
 		}
-		t := tasks[e.task]
+		t := tasks[instance.task]
 		if t == nil {
-			t = &api.TaskOverview{Name: e.task, Removed: true, States: map[api.InstanceState]int{}}
-			tasks[e.task] = t
+			t = &api.TaskOverview{Name: instance.task, Removed: true, States: map[api.InstanceState]int{}}
+			tasks[instance.task] = t
 		}
-		t.States[e.state]++
+		t.States[instance.state]++
 		slots++
 		if slots <= api.MaxShownSlots {
-			t.Slots = append(t.Slots, api.SlotState{Slot: int(e.slot), State: e.state})
+			t.Slots = append(t.Slots, api.SlotState{Slot: int(instance.slot), State: instance.state})
 		}
 	}
-	if e := snapshot.Open(job.Name); e != nil && job.Type.EveryNode() {
+	if eval := snapshot.Open(job.Name); eval != nil && job.Type.EveryNode() {
 		// The missing instances of a system job have no slots. Only the scheduler knows how many there are.
-		for _, x := range e.Explanations {
-			if t := tasks[x.Task]; t != nil && x.Placed < x.Wanted {
-				t.States[api.StateUnplaced] = x.Wanted - x.Placed
+		for _, explanation := range eval.Explanations {
+			if t := tasks[explanation.Task]; t != nil && explanation.Placed < explanation.Wanted {
+				t.States[api.StateUnplaced] = explanation.Wanted - explanation.Placed
 			}
 		}
 	}

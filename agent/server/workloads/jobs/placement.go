@@ -29,10 +29,10 @@ func (s *Service) JobPlacement(ctx context.Context, name string, f api.InstanceF
 			if t, err := s.replica.CurrentLeadership(); err == nil {
 				loads = s.dispatcher.Directory(t).Loads(time.Now())
 			}
-			return scheduling.OnServer(ctx, s.scheduling, loads, func(snapshot *fsm.Snapshot,
-				o scheduler.Options) (*api.PlacementReport, error) {
+			report := func(snapshot *fsm.Snapshot, o scheduler.Options) (*api.PlacementReport, error) {
 				return placement(snapshot, name, f, o)
-			})
+			}
+			return scheduling.OnServer(ctx, s.scheduling, loads, report)
 		},
 	})
 }

@@ -53,7 +53,7 @@ func (s *Service) planSeeds(ctx context.Context, sub api.Submission) (*api.Forec
 	if err := s.admitSubmission(ctx, a); err != nil {
 		return nil, err
 	}
-	// A stale answer could take a volume with data for a new one.
+	// OnLeader only confirms the leadership here. A stale state could show a volume that has data as a new one.
 	f, err := scheduling.OnLeader(ctx, s.scheduling, func(*fsm.Snapshot, scheduler.Options) (*api.Forecast, error) {
 		return &api.Forecast{Jobs: []api.JobForecast{}}, nil
 	})
@@ -130,10 +130,11 @@ func (s *Service) resolveStep(snapshot *fsm.Snapshot, from *api.Assumption, to *
 		scale.Job = api.CanonicalName(scale.Job)
 		to.Scale = &scale
 	}
-	for _, node := range []struct {
+	nodes := []struct {
 		name string
 		id   *string
-	}{{from.NodeDown, &to.Down}, {from.Drain, &to.Drain}} {
+	}{{from.NodeDown, &to.Down}, {from.Drain, &to.Drain}}
+	for _, node := range nodes {
 		if node.name == "" {
 			continue
 		}

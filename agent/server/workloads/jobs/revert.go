@@ -45,7 +45,7 @@ func (s *Service) RevertJob(ctx context.Context, name string, r api.RevertReques
 	}
 	command := revertCommand(name, r)
 	plan, warnings, err := s.admitRevert(ctx, name, r, images.ForSubmit)
-	if s.replica.HasApplied(w.RequestID) { // The plan is then one to undo the first attempt.
+	if s.replica.HasApplied(w.RequestID) { // This is a retry. Ignore the new plan, which would undo the first attempt.
 		return s.replica.WriteJobs(command, w)
 	}
 	if err != nil {

@@ -49,7 +49,7 @@ func setOf(ctx context.Context, sub api.Submission) string {
 	}
 }
 
-// orphans returns the running members of the submission's set that it lacks. It only looks in the namespaces
+// orphans returns the running jobs of the set that are missing from the submission. It only looks in the namespaces
 // of the jobs, because a variable may choose between staging and production. The caller may run jobs in those.
 func orphans(ctx context.Context, snapshot *fsm.Snapshot, sub api.Submission, jobs []*api.Job) (names []string) {
 	set := setOf(ctx, sub)

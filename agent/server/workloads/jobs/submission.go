@@ -93,7 +93,8 @@ func (s *Service) parseJobs(ctx context.Context, sub api.Submission) ([]*api.Job
 	for _, j := range file.Jobs {
 		j.Source.Commit = sub.Commit
 		if sub.Directory != "" {
-			j.File = path.Join(sub.Directory, path.Base(strings.ReplaceAll(j.Source.FileName, `\`, "/")))
+			withSlashes := strings.ReplaceAll(j.Source.FileName, `\`, "/") // The name may come from Windows.
+			j.File = path.Join(sub.Directory, path.Base(withSlashes))
 		}
 	}
 	return file.Jobs, sub.Commit.Check()
@@ -113,7 +114,7 @@ func (s *Service) ValidateJobs(ctx context.Context, sub api.Submission) (*api.Va
 		if !api.PermissionsFrom(ctx).Allows(api.CapRun, j.Namespace()) {
 			continue
 		}
-		own, err := cloneJob(j) // The caller gets the jobs in a form that can be submitted.
+		own, err := cloneJob(j) // admit changes its jobs, but the caller needs them in a form that can be submitted.
 		if err != nil {
 			return nil, err
 		}

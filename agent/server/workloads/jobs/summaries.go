@@ -29,14 +29,16 @@ type listedJob struct {
 // JobSummaries implements api.JobBrowser.
 func (s *Service) JobSummaries(ctx context.Context, f api.JobFilter, q api.Query) (*api.JobPage, api.ReadMeta, error) {
 	p := api.PermissionsFrom(ctx)
-	q.Wait = min(cmp.Or(q.Wait, ProblemRefresh), ProblemRefresh)
+	if q.Wait == 0 || q.Wait > ProblemRefresh {
+		q.Wait = ProblemRefresh
+	}
 	return replica.Read(ctx, s.replica, q, replica.Lookup[*api.JobPage]{
 		Keys: replica.StaticKeys(view.AnyJobKeys()...),
 		Get: func(snapshot *fsm.Snapshot) (*api.JobPage, error) {
 			page := &api.JobPage{Jobs: []api.JobRow{}, Statuses: map[string]int{}}
 			search := strings.ToLower(f.Search) // Job names are lowercase.
 			inspector := s.newJobInspector(snapshot)
-			inspector.diagnoses = maxDiagnoses // Diagnoses are only needed for hints.
+			inspector.diagnoses = maxDiagnoses // Skip all diagnoses. They only serve hints, which the list omits.
 			refusals := s.refusals.Explainer(ctx, snapshot)
 			unconfirmed := s.allUnconfirmed(snapshot)
 			var matches []listedJob
@@ -119,9 +121,11 @@ func (s *Service) newJobInspector(snapshot *fsm.Snapshot) *inspector {
 // problemOf returns the job's problem, or nil if there is none. For a job that launches child jobs, it checks the most
 // recent child.
 func problemOf(in *inspector, j *api.Job) *api.Problem {
-	if last := lastRun(in.Snapshot, j); last != nil && !j.Stopped &&
-		workProblem(in.Snapshot, j, new(in.Summary(j.Name)), in.now) == nil {
-		j = in.Job(last.Name)
+	if last := lastRun(in.Snapshot, j); last != nil && !j.Stopped {
+		summary := in.Summary(j.Name)
+		if workProblem(in.Snapshot, j, &summary, in.now) == nil { // The parent's own problem comes first.
+			j = in.Job(last.Name)
+		}
 	}
 	if p, ok := in.problem(j); ok {
 		return &p
@@ -138,7 +142,9 @@ func sortJobs(jobs []listedJob, order string) {
 		slices.SortStableFunc(jobs, func(a, b listedJob) int { return b.job.SubmittedAt.Compare(a.job.SubmittedAt) })
 	default:
 		slices.SortStableFunc(jobs, func(a, b listedJob) int {
-			return cmp.Or(b.urgency()-a.urgency(), slices.Index(statuses, a.status)-slices.Index(statuses, b.status))
+			byUrgency := b.urgency() - a.urgency()
+			byStatus := slices.Index(statuses, a.status) - slices.Index(statuses, b.status)
+			return cmp.Or(byUrgency, byStatus)
 		})
 	}
 }

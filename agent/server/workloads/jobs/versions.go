@@ -94,7 +94,7 @@ func (s *Service) JobChanges(ctx context.Context, name string, q api.Query) (*ap
 	})
 }
 
-// historyKeys also watches the images, because a version can lose its own.
+// historyKeys also watches the images, because a version's image can be removed.
 func historyKeys(job string, tables ...fsm.Table) func(*fsm.Snapshot) ([]fsm.WatchKey, error) {
 	return func(snapshot *fsm.Snapshot) ([]fsm.WatchKey, error) {
 		keys, err := view.JobKeys(job, tables...)(snapshot)

@@ -29,7 +29,8 @@ func (l *Loop) pass(now time.Time) (loop.Wakeup, error) {
 			continue
 		}
 		if entry != nil {
-			if err := l.Apply(entry); isRejected(err) {
+			err := l.Apply(entry)
+			if isRejected(err) {
 				l.Logger.Warn("launch rejected", "job", name, "error", err)
 			} else if err != nil {
 				return wake, fmt.Errorf("failed to launch job %q: %w", name, err)
@@ -63,12 +64,14 @@ func DueLaunch(j *api.Job, now time.Time) (entry *fsm.LaunchJob, next time.Time,
 	var latest time.Time
 	// Search the last hour first, then the last month, to avoid iterating over every missed launch. After a year of
 	// downtime, a job that runs every minute would have half a million of them.
-	for _, span := range []time.Duration{time.Hour, 32 * 24 * time.Hour, 0} {
+	const month, unlimited = 32 * 24 * time.Hour, 0
+	for _, span := range []time.Duration{time.Hour, month, unlimited} {
 		from := since
-		if at := now.Add(-span); span > 0 && at.After(since) {
+		if at := now.Add(-span); span != unlimited && at.After(since) {
 			from = at
 		}
-		for next = from; !next.After(now); {
+		next = from
+		for !next.After(now) {
 			next, err = j.Periodic.Next(next)
 			if err != nil || next.IsZero() {
 				return nil, time.Time{}, err

@@ -20,9 +20,11 @@ func (a *adapter) host(label string) string {
 	if strings.Contains(a.name, "-") { // Otherwise, a-b-shop could belong to preview a or to a-b.
 		prefix += "-"
 	}
-	if room := api.MaxNameLength - len(prefix); len(label) > room || strings.Contains(label, "--") {
+	room := api.MaxNameLength - len(prefix)
+	if len(label) > room || strings.Contains(label, "--") {
 		hashed := fmt.Sprintf("%.*s-%.3x", max(0, room-hashLength), label, sha256.Sum256([]byte(label)))
-		label = strings.Join(strings.FieldsFunc(hashed, func(r rune) bool { return r == '-' }), "-")
+		words := strings.FieldsFunc(hashed, func(r rune) bool { return r == '-' })
+		label = strings.Join(words, "-") // No double hyphen remains.
 	}
 	return prefix + label + "." + a.domain
 }
@@ -33,7 +35,7 @@ func (a *adapter) owns(host string) bool {
 	return a.host(strings.TrimLeft(label, "-")) == host
 }
 
-// chooseHosts names each host after its first label, or after all of them if another host has the same.
+// chooseHosts names each host after its first label. If several hosts have the same first label, it uses all labels.
 func (a *adapter) chooseHosts(jobs []*api.Job) {
 	a.hosts = map[string]string{}
 	byLabel := map[string][]string{}

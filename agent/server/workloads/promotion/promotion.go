@@ -168,7 +168,8 @@ func (p *Promotion) promoteImage(j *api.Job, t *api.Task, source *api.Job, image
 	}
 	var built api.BuiltImage
 	own := func(b api.Build) bool { return b.Task == t.Name }
-	if i := slices.IndexFunc(j.Builds(), own); i >= 0 && image == &t.Image {
+	isMainImage := image == &t.Image // rather than that of a sidecar or hook
+	if i := slices.IndexFunc(j.Builds(), own); i >= 0 && isMainImage {
 		built = api.BuiltImage{Job: j.Name, Task: t.Name}
 		if !slices.ContainsFunc(source.Builds(), j.Builds()[i].Equal) {
 			p.warn(j, fmt.Sprintf("the image of task %q was built with other settings than this build block has", t.Name),
@@ -220,16 +221,23 @@ func (p *Promotion) take(j, source *api.Job, ref api.ImageRef, built api.BuiltIm
 func (p *Promotion) Copy(ctx context.Context, store *images.Service) error {
 	caller, _ := api.CallerFrom(ctx)
 	for _, c := range p.copies {
-		missing, err := store.BeginImagePush(ctx, c.ImagePush)
-		for i := 0; err == nil && i < len(missing); i++ {
-			err = store.CopyLayer(ctx, images.Layer{Namespace: c.from, Blob: missing[i].Blob}, c.Namespace)
-		}
-		if err == nil {
-			_, err = store.CommitImage(ctx, c.ImagePush, api.WriteMeta{Who: caller.Name})
-		}
-		if err != nil {
+		if err := c.push(ctx, store, caller.Name); err != nil {
 			return fmt.Errorf("failed to copy image %s from namespace %s: %w", c.Name, c.from, err)
 		}
 	}
 	return nil
+}
+
+func (c imageCopy) push(ctx context.Context, store *images.Service, who string) error {
+	missing, err := store.BeginImagePush(ctx, c.ImagePush)
+	if err != nil {
+		return err
+	}
+	for _, layer := range missing {
+		if err := store.CopyLayer(ctx, images.Layer{Namespace: c.from, Blob: layer.Blob}, c.Namespace); err != nil {
+			return err
+		}
+	}
+	_, err = store.CommitImage(ctx, c.ImagePush, api.WriteMeta{Who: who})
+	return err
 }

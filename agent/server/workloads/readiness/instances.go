@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// maxFailedStarts is the number of failed starts after which an instance is given up.
+	// maxFailedStarts is the number of failed starts after which an instance counts as failed.
 	maxFailedStarts = 3
 	// MaxCrashes is the same for exits. It is higher, because tasks often crash until a dependency is up. With the
 	// default backoff, it is reached after about 15 seconds.
@@ -140,7 +140,7 @@ func (j *judge) countSlots() (healthy, failing map[string]int) {
 		task   string
 		number int
 	}
-	good := map[slot]bool{}
+	good := map[slot]bool{} // false for a slot with a hopeless instance; no entry for one that is still starting
 	for _, a := range j.Allocations {
 		t, s := j.Job.Task(a.Task), slot{a.Task, a.Slot}
 		wanted := t != nil && a.Slot < t.Count && a.Desired == api.DesiredRun
@@ -169,7 +169,7 @@ func (j *judge) countSlots() (healthy, failing map[string]int) {
 	return healthy, failing
 }
 
-// isHopeless reports whether an instance is failing, and has had its chances.
+// isHopeless reports whether an instance is failing, and has been retried often or long enough to stop waiting.
 func (j *judge) isHopeless(a *api.Allocation) bool {
 	switch {
 	case a.Desired != api.DesiredRun || !a.Failing(j.Now):

@@ -17,8 +17,9 @@ type Loop struct{ loop.State }
 func (r *Loop) Run(ctx context.Context) error { return loop.Run(ctx, r.Now, r.pass) }
 
 func (r *Loop) pass(now time.Time) (loop.Wakeup, error) {
-	row, allocations, evaluations := r.Watch(fsm.TableRebalance), r.Watch(fsm.TableAllocations),
-		r.Watch(fsm.TableEvaluations)
+	row := r.Watch(fsm.TableRebalance)
+	allocations := r.Watch(fsm.TableAllocations)
+	evaluations := r.Watch(fsm.TableEvaluations)
 	s := r.Machine.Snapshot()
 	if s.Rebalancing() == nil {
 		return loop.Wakeup{Changes: [4]<-chan struct{}{row}}, nil

@@ -17,7 +17,8 @@ import (
 const (
 	// maxLag is how long a job may take to reach its nodes before it counts as a backlog.
 	maxLag = time.Second
-	// backlogBurst is how many requests a caller can add to its backlog. A burst is cheapest if it is taken whole.
+	// backlogBurst is how many requests a caller can add to its backlog. It is large, because one burst
+	// costs the cluster less than the same requests spread out.
 	backlogBurst = 1000
 	// backlogRate is how many it can add each second after that, so that a stuck job never locks it out.
 	backlogRate = 5
@@ -83,7 +84,8 @@ func (a *admission) wait(ctx context.Context, who string) error {
 	}
 	if a.held.Take(who, 1, share.Soft(maxHeld)) {
 		defer a.held.Release(who, 1)
-		for end := time.Now().Add(admissionWait); time.Now().Before(end); {
+		deadline := time.Now().Add(admissionWait)
+		for time.Now().Before(deadline) {
 			if !signal.Pause(ctx, admissionPoll) {
 				return ctx.Err()
 			}

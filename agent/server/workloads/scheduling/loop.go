@@ -104,7 +104,7 @@ func urgentBatch(snapshot *fsm.Snapshot, batch []*api.Evaluation) []*api.Evaluat
 	if work < entryChanges && len(batch) < batchEvaluations {
 		return nil
 	}
-	urgent := slices.DeleteFunc(snapshot.Waiting(api.EvalPending, math.MaxInt), func(e *api.Evaluation) bool {
+	canWait := func(e *api.Evaluation) bool {
 		switch e.Cause {
 		case api.CauseStop:
 			return false
@@ -115,7 +115,8 @@ func urgentBatch(snapshot *fsm.Snapshot, batch []*api.Evaluation) []*api.Evaluat
 			return contended || e.Priority < priority
 		}
 		return true
-	})
+	}
+	urgent := slices.DeleteFunc(snapshot.Waiting(api.EvalPending, math.MaxInt), canWait)
 	return urgent[:min(len(urgent), batchEvaluations)]
 }
 

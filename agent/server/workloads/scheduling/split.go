@@ -92,7 +92,7 @@ func (s *splitter) job(j *model.JobPlan) {
 		}
 	}
 	for _, id := range j.InPlace {
-		part := take(1, 8)
+		part := take(1, idSize)
 		part.InPlace = append(part.InPlace, id)
 	}
 	for _, x := range j.Preemptions {
@@ -106,6 +106,8 @@ func (s *splitter) job(j *model.JobPlan) {
 	final.Explanations = j.Explanations
 	final.Reservations = j.Reservations
 }
+
+const idSize = 8 // bytes
 
 // These sizes are upper bounds, since the encoder writes each name only once per entry and packs numbers into a few
 // bytes.

@@ -25,6 +25,9 @@ type Config struct {
 	Progress      func(format string, args ...any)
 }
 
+// selects reports whether the named measurement should run.
+func (c Config) selects(name string) bool { return strings.Contains(name, c.Only) }
+
 // workload is a single comparison. Cube's time must not exceed the first peer's time multiplied by limit.
 type workload struct {
 	name       string
@@ -37,13 +40,20 @@ type workload struct {
 func (b *testbed) workloads() []workload {
 	both := []*program{b.nginx, b.haproxy}
 	return []workload{
-		{"HTTP/1.1 request", 40_000, 3.5, both, h2load("http", httpPort, "--h1", "-c64")},
-		{"HTTP/1.1 request over TLS", 40_000, 3, both, h2load("https", httpsPort, "--h1", "-c64")},
-		{"HTTP/2 request", 40_000, 4.5, both, h2load("https", httpsPort, "-c8", "-m16")},
-		{"TLS handshake and request", 2000, 1.3, []*program{b.haproxy, b.nginx}, concurrently(handshake)},
-		{"TCP connection", 4000, 2.5, []*program{b.haproxy}, concurrently(connect)},
-		{"TCP transfer of 1 MiB", 1000, 1, []*program{b.haproxy}, transfer},
-		{"DNS query", 60_000, 1.1, []*program{b.coreDNS}, b.dnsperf},
+		{name: "HTTP/1.1 request", operations: 40_000, limit: 3.5,
+			peers: both, load: h2load("http", httpPort, "--h1", "-c64")},
+		{name: "HTTP/1.1 request over TLS", operations: 40_000, limit: 3,
+			peers: both, load: h2load("https", httpsPort, "--h1", "-c64")},
+		{name: "HTTP/2 request", operations: 40_000, limit: 4.5,
+			peers: both, load: h2load("https", httpsPort, "-c8", "-m16")},
+		{name: "TLS handshake and request", operations: 2000, limit: 1.3,
+			peers: []*program{b.haproxy, b.nginx}, load: concurrently(handshake)},
+		{name: "TCP connection", operations: 4000, limit: 2.5,
+			peers: []*program{b.haproxy}, load: concurrently(connect)},
+		{name: "TCP transfer of 1 MiB", operations: 1000, limit: 1,
+			peers: []*program{b.haproxy}, load: transfer},
+		{name: "DNS query", operations: 60_000, limit: 1.1,
+			peers: []*program{b.coreDNS}, load: b.dnsperf},
 	}
 }
 
@@ -62,13 +72,13 @@ func Run(ctx context.Context, cfg Config) (*result.Result, error) {
 		r.AtMost("binary", float64(info.Size())/1e6, "MB", 40)
 	}
 	// Measure memory first, because a process that has been busy has free memory to reuse.
-	if strings.Contains("memory", cfg.Only) {
+	if cfg.selects("memory") {
 		if err := b.measureMemory(ctx, r); err != nil {
 			return nil, fmt.Errorf("memory: %w", b.explain(err))
 		}
 	}
 	for _, w := range b.workloads() {
-		if !strings.Contains(w.name, cfg.Only) {
+		if !cfg.selects(w.name) {
 			continue
 		}
 		if w.peers[0] == b.coreDNS && !b.cube.dns.IsValid() {
@@ -104,7 +114,8 @@ func (b *testbed) compare(ctx context.Context, w workload, r *result.Result) err
 			}
 			micros[i] = append(micros[i], (after-before).Seconds()*1e6/float64(n))
 		}
-		ratios = append(ratios, micros[0][round]/micros[1][round])
+		cube, firstPeer := micros[0], micros[1]
+		ratios = append(ratios, cube[round]/firstPeer[round])
 	}
 	r.AtMost(w.name+", Cube / "+w.peers[0].name, median(ratios), "x", w.limit)
 	for i, p := range programs {
@@ -113,10 +124,12 @@ func (b *testbed) compare(ctx context.Context, w workload, r *result.Result) err
 	return nil
 }
 
-// cpuTime returns a process's CPU time. It uses clock_getcpuclockid(3), since /proc only has a resolution of 10 ms.
+// cpuTime returns a process's CPU time. It reads the process's clock, since /proc only has a resolution of 10 ms.
 func (p *program) cpuTime() (time.Duration, error) {
+	const cpuClockSched = 2                     // CPUCLOCK_SCHED in Linux
+	clockID := int32(^p.pid<<3 | cpuClockSched) // the ID that clock_getcpuclockid(3) returns
 	var t unix.Timespec
-	if err := unix.ClockGettime(int32(^p.pid<<3|2), &t); err != nil {
+	if err := unix.ClockGettime(clockID, &t); err != nil {
 		return 0, fmt.Errorf("process %d has exited: %w", p.pid, err)
 	}
 	return time.Duration(t.Nano()), nil

@@ -36,8 +36,12 @@ func Start(t *testing.T) *Server {
 	root, key := filepath.Join(dir, "root"), filepath.Join(dir, "key.pem")
 	s := &Server{Dir: filepath.Join(root, "bucket"), CAFile: filepath.Join(dir, "ca.pem")}
 	certificate := certtest.SelfSigned(t, 24*time.Hour, "localhost")
-	if err := errors.Join(os.MkdirAll(s.Dir, 0o700), os.WriteFile(s.CAFile, []byte(certificate.Chain), 0o600),
-		os.WriteFile(key, []byte(certificate.Key), 0o600)); err != nil {
+	err := errors.Join(
+		os.MkdirAll(s.Dir, 0o700),
+		os.WriteFile(s.CAFile, []byte(certificate.Chain), 0o600),
+		os.WriteFile(key, []byte(certificate.Key), 0o600),
+	)
+	if err != nil {
 		t.Fatal(err)
 	}
 	cmd := exec.Command(rclone(), "serve", "s3", root, "--addr", "127.0.0.1:0", "--auth-key", KeyID+","+Secret,
@@ -66,7 +70,8 @@ func startAndReadPort(t *testing.T, cmd *exec.Cmd) string {
 	go func() {
 		defer close(ended)
 		listening := regexp.MustCompile(`Starting s3 server on .*127\.0\.0\.1:(\d+)`)
-		for lines := bufio.NewScanner(output); lines.Scan(); {
+		lines := bufio.NewScanner(output)
+		for lines.Scan() {
 			log.WriteString(lines.Text() + "\n")
 			if m := listening.FindStringSubmatch(lines.Text()); m != nil {
 				port <- m[1]
