@@ -142,7 +142,7 @@ func checkBackups(f *Facts, found *findings) {
 	}
 }
 
-func boundInstance(fix string) issue {
+func boundInstanceWarning(fix string) issue {
 	return warning("Some instances can't leave their node",
 		"If the node fails, instances that keep data in its volumes stay down until it returns or you restore them.",
 		"More nodes would not help. "+fix)
@@ -158,9 +158,9 @@ func checkDataLoss(f *Facts, found *findings) {
 		case d.Job == "", d.Unused && api.LastGoodBackup(d.Backups) != nil:
 			continue
 		case current:
-			i = boundInstance("For automatic failover, have the database replicate its data.")
+			i = boundInstanceWarning("For automatic failover, have the database replicate its data.")
 		case api.LastGoodBackup(d.Backups) != nil:
-			i = boundInstance("To lose less, back up more often, or have the program replicate its data.")
+			i = boundInstanceWarning("To lose less, back up more often, or have the program replicate its data.")
 		case len(d.Backups) > 0:
 			i.fix = "To see why, run 'cube volume status " + d.Volume + "'."
 		}
@@ -182,13 +182,13 @@ func checkNodeLoss(f *Facts, found *findings) {
 				if n.Lacks.Name != "" {
 					volume = "volume " + n.Lacks.Name
 				}
-				bound := boundInstance("Add backup {} to the volume block (in a Compose file, backups under x-cube), or have the program replicate its data.")
+				bound := boundInstanceWarning("Add backup {} to the volume block (in a Compose file, backups under x-cube), or have the program replicate its data.")
 				found.add(bound, n.Name, "%s keeps its data in %s", n.Instance, volume)
 			}
 			continue
 		}
 		if n.Lacks.Kind == api.FilterHostPath {
-			found.add(boundInstance("Use a volume with backups, or mount the path with :ro."), n.Name,
+			found.add(boundInstanceWarning("Use a volume with backups, or mount the path with :ro."), n.Name,
 				"%s writes to a host path", n.Instance)
 			continue
 		}

@@ -28,9 +28,9 @@ const (
 
 	// maxSingles is the most problems at once that get a message each. More share a summary.
 	maxSingles = 3
-	// After burst messages from one namespace, its problems are collected and sent every stormPace.
-	burst     = 5
-	stormPace = time.Minute
+	// After burst messages from one namespace, its problems are collected and sent every stormInterval.
+	burst         = 5
+	stormInterval = time.Minute
 	// maxBacklog is how many messages may wait for a webhook. Further problems are announced when the webhook works
 	// again, if they are still open.
 	maxBacklog = 20
@@ -83,10 +83,10 @@ func isDue(p *api.Problem, now time.Time) bool {
 // announcer compares the problems with what one webhook has been told, which is in the state. Its own fields only
 // delay messages, so a new leader can start without them. It is not safe for concurrent use.
 type announcer struct {
-	webhook  Webhook
-	causes   map[string]explanation // by the ID of a consequence
-	absences map[string]time.Time   // by ID: since when a flapping problem has been away
-	paces    map[string]time.Time   // by source: when it may send a full burst again
+	webhook     Webhook
+	causes      map[string]explanation // by the ID of a consequence
+	absences    map[string]time.Time   // by ID: since when a flapping problem has been away
+	burstFullAt map[string]time.Time   // by source: when it may send a full burst again
 }
 
 // explanation is the cause that a problem last had.
@@ -98,7 +98,7 @@ type explanation struct {
 
 func newAnnouncer(w Webhook) *announcer {
 	return &announcer{webhook: w, causes: map[string]explanation{}, absences: map[string]time.Time{},
-		paces: map[string]time.Time{}}
+		burstFullAt: map[string]time.Time{}}
 }
 
 // permissions returns those of the webhook's readers.
@@ -288,8 +288,8 @@ func (n *news) source() string {
 // send adds messages about problems that have all opened, or all ended. It skips the problems whose source has
 // used up its burst. A later call to next finds them again.
 func (a *announcer) send(change *fsm.RecordProblems, all []news, now time.Time) {
-	maps.DeleteFunc(a.paces, func(_ string, at time.Time) bool { return !at.After(now) })
-	burstUsedUp := func(n news) bool { return a.paces[n.source()].Sub(now) > (burst-1)*stormPace }
+	maps.DeleteFunc(a.burstFullAt, func(_ string, at time.Time) bool { return !at.After(now) })
+	burstUsedUp := func(n news) bool { return a.burstFullAt[n.source()].Sub(now) > (burst-1)*stormInterval }
 	all = slices.DeleteFunc(all, burstUsedUp)
 	all = all[:min(len(all), maxListed)]
 	var problems []api.Problem
@@ -302,10 +302,10 @@ func (a *announcer) send(change *fsm.RecordProblems, all []news, now time.Time) 
 	}
 	inStorm := false
 	for source, n := range counts {
-		// Each problem adds stormPace to the time until its source has a full burst again.
-		debt := max(0, a.paces[source].Sub(now)) + time.Duration(n)*stormPace
-		inStorm = inStorm || debt > burst*stormPace
-		a.paces[source] = now.Add(min(debt, burst*stormPace))
+		// Each problem adds stormInterval to the time until its source has a full burst again.
+		debt := max(0, a.burstFullAt[source].Sub(now)) + time.Duration(n)*stormInterval
+		inStorm = inStorm || debt > burst*stormInterval
+		a.burstFullAt[source] = now.Add(min(debt, burst*stormInterval))
 	}
 	change.Put = append(change.Put, records...)
 	switch {

@@ -170,7 +170,7 @@ func nodeProblems(s *fsm.Snapshot, connected func(node string) bool, now time.Ti
 		}
 	}
 	for n := range s.Nodes() {
-		unhealthy, hasFault := faultOf(n)
+		unhealthy, hasFault := unhealthyNodeProblem(n)
 		switch {
 		case n.Status == api.NodeDown:
 			p := wording.NodeDownProblem(n, down[n.Name] > 1, s.NeedsRecovery(n.ID))
@@ -191,7 +191,7 @@ func nodeProblems(s *fsm.Snapshot, connected func(node string) bool, now time.Ti
 	return found
 }
 
-func faultOf(n *api.Node) (_ api.Problem, ok bool) {
+func unhealthyNodeProblem(n *api.Node) (_ api.Problem, ok bool) {
 	works, why := false, ""
 	for _, d := range n.Drivers {
 		if d.Fault != "" {

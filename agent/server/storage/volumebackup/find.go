@@ -187,11 +187,11 @@ func (f found) selected(id string) ([]*manifest, error) {
 func (f found) latest(backups []*manifest) ([]*manifest, error) {
 	past := where(backups, func(m *manifest) bool { return !m.Foreign })
 	if len(past) == 0 {
-		return nil, api.Errorf(api.CodeAmbiguous, "only another cluster has backups of volume %s, so give an ID instead of latest, such as %s", f.name, f.offer(backups[0]))
+		return nil, api.Errorf(api.CodeAmbiguous, "only another cluster has backups of volume %s, so give an ID instead of latest, such as %s", f.name, f.suggest(backups[0]))
 	}
 	for _, m := range backups[:slices.Index(backups, past[0])] {
 		if m.mayContinue(past[0]) {
-			return nil, api.Errorf(api.CodeAmbiguous, "another cluster has a newer backup of volume %s, so give an ID instead of latest: %s is from this cluster's past, and %s from the other", f.name, f.offer(past[0]), f.offer(m))
+			return nil, api.Errorf(api.CodeAmbiguous, "another cluster has a newer backup of volume %s, so give an ID instead of latest: %s is from this cluster's past, and %s from the other", f.name, f.suggest(past[0]), f.suggest(m))
 		}
 	}
 	if i := slices.IndexFunc(past, func(m *manifest) bool { return !m.AfterStop && !m.Earlier }); i >= 0 {
@@ -216,7 +216,7 @@ func (m *manifest) mayContinue(last *manifest) bool {
 func (f found) checkLatest(backups []*manifest) error {
 	newest := backups[0]
 	if err := f.storeError(); err != nil {
-		return fmt.Errorf("cannot tell which backup is the latest, so give an ID such as %s: %w", f.offer(newest), err)
+		return fmt.Errorf("cannot tell which backup is the latest, so give an ID such as %s: %w", f.suggest(newest), err)
 	}
 	for _, m := range backups {
 		if m.Instance != newest.Instance {
@@ -226,13 +226,13 @@ func (f found) checkLatest(backups []*manifest) error {
 	intact := where(backups, func(m *manifest) bool { return !m.Damaged && !m.Earlier && m.To != newest.To })
 	if newest.Damaged && len(intact) > 0 {
 		return api.Errorf(api.CodeAmbiguous, "the latest backup %s may be damaged, so give an ID: %s has %s", newest,
-			intact[0].To, f.offer(intact[0]))
+			intact[0].To, f.suggest(intact[0]))
 	}
 	if newest.Restore != "" || newest.Time.Sub(newest.Since) > shadowPeriod { // The user has settled on this data.
 		return nil
 	}
 	if i := slices.IndexFunc(backups, func(m *manifest) bool { return m.Earlier }); i >= 0 {
-		return api.Errorf(api.CodeAmbiguous, "volume %s was released or recreated, so give an ID instead of latest: %s has the earlier data, and %s has the new data", f.name, f.offer(backups[i]), f.offer(newest))
+		return api.Errorf(api.CodeAmbiguous, "volume %s was released or recreated, so give an ID instead of latest: %s has the earlier data, and %s has the new data", f.name, f.suggest(backups[i]), f.suggest(newest))
 	}
 	return nil
 }

@@ -120,9 +120,9 @@ func (f found) furthestBase(newest *manifest) *manifest {
 	return best
 }
 
-// offer names a backup for an error message that suggests it. If the backup has a log, offer adds the flag -at, because
+// suggest names a backup for the advice in an error message. If the backup has a log, it adds the flag -at, because
 // a restore by ID alone doesn't replay the log.
-func (f found) offer(newest *manifest) string {
+func (f found) suggest(newest *manifest) string {
 	m := f.furthestBase(newest)
 	until := m.LogUntil
 	if cluster := m.repository.ancestry; !m.Foreign && !cluster.Includes(m.Ancestry, until) {
@@ -305,13 +305,13 @@ func (l *replayLog) addTo(ctx context.Context, w io.Writer, dump func(io.Writer)
 	}
 	volume := background.Pipe(ctx, func(_ context.Context, out *io.PipeWriter) error { return dump(out) })
 	defer volume.Close()
-	return l.base.explainBreak(l.AddToArchive(w, volume, hidingStore{l.open(ctx)}))
+	return l.base.explainBreak(l.AddToArchive(w, volume, redactingReader{l.open(ctx)}))
 }
 
-// hidingStore reads a log for a caller who may not learn anything about the store.
-type hidingStore struct{ log io.Reader }
+// redactingReader reads a log for a caller who may not learn anything about the store.
+type redactingReader struct{ log io.Reader }
 
-func (r hidingStore) Read(p []byte) (int, error) {
+func (r redactingReader) Read(p []byte) (int, error) {
 	n, err := r.log.Read(p)
 	failed := err != nil && err != io.EOF
 	if failed && !walarchive.EndsArchive(err) {

@@ -252,11 +252,11 @@ func (r *nodeRecovery) latestBackup(ctx context.Context,
 	}
 	switch {
 	case !replacesIt(latest) || latest.Lineage != row.Lineage:
-		err = fmt.Errorf("the latest backup %s is of another copy of the volume", f.offer(latest))
+		err = fmt.Errorf("the latest backup %s is of another copy of the volume", f.suggest(latest))
 	case !latest.isPastOf(row):
-		err = fmt.Errorf("the latest backup %s may have data that a restore has replaced since", f.offer(latest))
+		err = fmt.Errorf("the latest backup %s may have data that a restore has replaced since", f.suggest(latest))
 	case latest.Damaged:
-		err = fmt.Errorf("the latest backup %s may be damaged", f.offer(latest))
+		err = fmt.Errorf("the latest backup %s may be damaged", f.suggest(latest))
 	}
 	return latest, warnings, err
 }

@@ -40,7 +40,7 @@ func ReadOffline(ctx context.Context, targets []backup.Target, key *seal.Key, na
 		if !m.Ancestry.Equal(newest.Ancestry) && of.Backup == "latest" {
 			_ = measureLogs(ctx, f.backups) // That is only for the advice.
 			return nil, fmt.Errorf("the cluster was restored or copied, so give an ID instead of latest: %s is from node %s of one cluster, and %s from node %s of another",
-				f.offer(newest), newest.NodeName, f.offer(m), m.NodeName)
+				f.suggest(newest), newest.NodeName, f.suggest(m), m.NodeName)
 		}
 	}
 	m, err := f.selectBackup(ctx, of)

@@ -261,7 +261,7 @@ func (r *rehearsal) run(ctx context.Context, w api.WriteMeta) error {
 		_, _ = r.replica.Apply(&fsm.StopJob{Name: job}, origin) // Otherwise, it expires.
 		return err
 	}
-	err = r.attend(ctx)
+	err = r.restoreAndTest(ctx)
 	if err != nil {
 		_, testFailed := errors.AsType[notPassed](err)
 		if !testFailed || ctx.Err() != nil {
@@ -312,13 +312,13 @@ func (r *rehearsal) awaitPlacement(ctx context.Context, job string) (err error) 
 
 func joinLines(text string) string { return strings.Join(strings.Fields(text), " ") }
 
-// attend keeps the container alive while it gets its backups and is tested.
-func (r *rehearsal) attend(outer context.Context) error {
+// restoreAndTest keeps the container alive while it gets its backups and is tested.
+func (r *rehearsal) restoreAndTest(outer context.Context) error {
 	var session sync.WaitGroup
 	defer session.Wait()
 	ctx, cancel := context.WithCancelCause(outer)
 	defer cancel(nil)
-	session.Go(func() { cancel(r.hold(ctx)) })
+	session.Go(func() { cancel(r.keepAlive(ctx)) })
 
 	began := time.Now()
 	err := r.restore(ctx)
@@ -338,8 +338,8 @@ func (r *rehearsal) attend(outer context.Context) error {
 	return cmp.Or(context.Cause(ctx), err)
 }
 
-// hold is attached to the container until ctx is done. It returns why the container has ended before that.
-func (r *rehearsal) hold(ctx context.Context) error {
+// keepAlive stays attached to the container until ctx is done. It returns why the container has ended before that.
+func (r *rehearsal) keepAlive(ctx context.Context) error {
 	output := brief.Tail{Limit: maxOutput}
 	code, err := r.exec(ctx, api.ExecRequest{Command: []string{"rehearsal"}, Fresh: true}, &output)
 	if err != nil {

@@ -31,7 +31,7 @@ func (r *nodeRecovery) chooseNodes(loads map[string]api.NodeLoad) {
 			continue
 		}
 		g := r.groupOf(step.Volume)
-		if r.holdBack(g) {
+		if r.blockIfUndecided(g) {
 			continue
 		}
 		g.RulesOut = func(n *api.Node) api.Reason {
@@ -58,9 +58,9 @@ func (r *nodeRecovery) chooseNodes(loads map[string]api.NodeLoad) {
 	}
 }
 
-// holdBack blocks a group's restores if one of its volumes needs a decision. They would start nothing, and if the
-// machine returned, the group's data would be on two nodes.
-func (r *nodeRecovery) holdBack(g *volumeGroup) (held bool) {
+// blockIfUndecided blocks a group's restores if one of its volumes needs a decision. They would start nothing, and if
+// the machine returned, the group's data would be on two nodes.
+func (r *nodeRecovery) blockIfUndecided(g *volumeGroup) (held bool) {
 	i := slices.IndexFunc(r.plan.Steps, func(s api.RecoveryStep) bool {
 		return s.Action == api.RecoverBlocked && slices.Contains(g.Volumes, s.Volume)
 	})

@@ -57,7 +57,7 @@ func OtherWriters(s *fsm.Snapshot, j *api.Job) (notices []api.Problem) {
 					notices = append(notices, wording.WritesBeside(j.Name, &b))
 				}
 			}
-			if name := sharedAround(s, j, p.Source); name != "" {
+			if name := sharedDirectoryContaining(s, j, p.Source); name != "" {
 				notices = append(notices, wording.UnlockedDirectory(j.Name, p.Source, name))
 			}
 		}
@@ -65,8 +65,8 @@ func OtherWriters(s *fsm.Snapshot, j *api.Job) (notices []api.Problem) {
 	return notices
 }
 
-// sharedAround returns a shared directory that the job could mount, and that has the path. It may return "".
-func sharedAround(s *fsm.Snapshot, j *api.Job, path string) string {
+// sharedDirectoryContaining returns a shared directory that the job could mount and that has the path, or "".
+func sharedDirectoryContaining(s *fsm.Snapshot, j *api.Job, path string) string {
 	for n := range s.Nodes() {
 		for _, d := range n.SharedDirectories {
 			if api.PathWithin(path, d.Path) && d.Namespaces.Allows(j.Namespace()) {

@@ -25,7 +25,7 @@ func (s *Service) ReleaseVolume(ctx context.Context, name string, on api.VolumeL
 	// Match the node against the volume's bindings rather than looking it up by name. The node may have been removed,
 	// and another node may now have its name.
 	found := slices.DeleteFunc(viewsNamed(p, s.replica.Snapshot(), name), func(v *api.VolumeView) bool {
-		nothingToRelease := len(v.Bindings) == 0 && !isMarked(v)
+		nothingToRelease := len(v.Bindings) == 0 && !needsRelease(v)
 		return nothingToRelease || !on.Matches(v.NodeID, v.NodeName)
 	})
 	switch {
@@ -62,8 +62,8 @@ func (s *Service) ReleaseVolume(ctx context.Context, name string, on api.VolumeL
 	return v, s.catalog.renew(ctx, v)
 }
 
-// isMarked reports whether a directory needs a release before a task can use it. A created copy is deleted instead.
-func isMarked(v *api.VolumeView) bool {
+// needsRelease reports whether a directory needs a release before a task can use it. A created copy is deleted instead.
+func needsRelease(v *api.VolumeView) bool {
 	if v.NodeStatus != api.NodeReady {
 		return false
 	}

@@ -32,7 +32,7 @@ func separateShared(state *fsm.Snapshot, jobs []*api.Job) error {
 		}
 	}
 	for _, j := range jobs {
-		if err := (namer{state, j, jobs}).checkRivals(); err != nil {
+		if err := (namer{state, j, jobs}).checkLockConflicts(); err != nil {
 			return err
 		}
 	}
@@ -76,13 +76,13 @@ func mountsShared(j *api.Job, source string) bool {
 	})
 }
 
-// checkRivals refuses a service that would wait forever for the api.WriteLock of another.
-func (v namer) checkRivals() error {
+// checkLockConflicts refuses a service that would wait forever for the api.WriteLock of another.
+func (v namer) checkLockConflicts() error {
 	for _, t := range v.job.Tasks {
-		for _, directory := range lockedForGood(v.job, t) {
+		for _, directory := range permanentlyLocked(v.job, t) {
 			for _, j := range append(v.neighbors(), v.job) {
 				for _, o := range j.Tasks {
-					if o != t && slices.Contains(lockedForGood(j, o), directory) {
+					if o != t && slices.Contains(permanentlyLocked(j, o), directory) {
 						return api.Errorf(api.CodeConflict, `%s and %s would both write to shared directory %s, which corrupts a database. Stop one, or set read_only = true. If the programs are made for that, set access = "multi-writer"`,
 							api.InstanceName(v.job.Name, t.Name, 0), api.InstanceName(j.Name, o.Name, 0), directory)
 					}
@@ -93,7 +93,7 @@ func (v namer) checkRivals() error {
 	return nil
 }
 
-func lockedForGood(j *api.Job, t *api.Task) []string {
+func permanentlyLocked(j *api.Job, t *api.Task) []string {
 	if j.Stopped || j.MayComplete(t) {
 		return nil
 	}

@@ -125,7 +125,7 @@ func (in *inspector) taskProblems(j *api.Job, summary *api.JobSummary) (found []
 }
 
 // instanceProblem leaves out instances that only wait for their turn. s and unplaced may be nil.
-func (in *inspector) instanceProblem(j *api.Job, t *api.Task, s *sickInstances,
+func (in *inspector) instanceProblem(j *api.Job, t *api.Task, s *troubledInstances,
 	unplaced *api.Explanation) (_ api.Problem, ok bool) {
 	var found []api.Problem
 	if s != nil && s.failing.Count > 0 {
@@ -189,17 +189,17 @@ func (in *inspector) laterRunCompleted(j *api.Job) (found bool) {
 	return found
 }
 
-// sickInstances groups the instances of one task by their kind of problem.
-type sickInstances struct{ failing, unhealthy, slow, unreachable wording.FailingInstances }
+// troubledInstances groups the instances of one task by their kind of problem.
+type troubledInstances struct{ failing, unhealthy, slow, unreachable wording.FailingInstances }
 
 // scanInstances returns an entry for each task that has instances that are not ready.
-func (in *inspector) scanInstances(j *api.Job, summary *api.JobSummary) (byTask map[string]*sickInstances) {
+func (in *inspector) scanInstances(j *api.Job, summary *api.JobSummary) (byTask map[string]*troubledInstances) {
 	index := in.TableIndex(fsm.WatchKey{Table: fsm.TableJobAllocations, Key: j.Name})
 	if in.wasFine[j.Name] == index && summary.Counts.Unknown == 0 {
 		in.fine[j.Name] = index
 		return nil
 	}
-	byTask = map[string]*sickInstances{}
+	byTask = map[string]*troubledInstances{}
 	for row := range in.JobRows(j.Name) {
 		if !shouldRun(j, summary, &row) {
 			continue
@@ -211,7 +211,7 @@ func (in *inspector) scanInstances(j *api.Job, summary *api.JobSummary) (byTask 
 			continue
 		}
 		if byTask[row.Task] == nil {
-			byTask[row.Task] = &sickInstances{}
+			byTask[row.Task] = &troubledInstances{}
 		}
 		in.classifyInstance(byTask[row.Task], j, &row, summary.Desired)
 	}
@@ -226,7 +226,7 @@ func isUnreachable(row *model.AllocationRow) bool {
 }
 
 // classifyInstance counts an instance in its group, unless it is just starting. The worst one is the group's example.
-func (in *inspector) classifyInstance(s *sickInstances, j *api.Job, row *model.AllocationRow, desired int) {
+func (in *inspector) classifyInstance(s *troubledInstances, j *api.Job, row *model.AllocationRow, desired int) {
 	status, _ := in.AllocationStatusOf(row.ID)
 	startedAt := status.StartedAt * int64(time.Millisecond) // in nanoseconds, like CreatedAt
 	since := time.Unix(0, max(row.CreatedAt, startedAt))

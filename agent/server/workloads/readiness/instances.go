@@ -81,7 +81,7 @@ func (j *judge) count() {
 			j.out.Ready++
 			continue
 		}
-		if !j.isCurrent(a) || j.isDone(j.Job.Task(a.Task), a.Slot) {
+		if !j.isCurrent(a) || j.isCompleted(j.Job.Task(a.Task), a.Slot) {
 			continue
 		}
 		switch {
@@ -115,8 +115,8 @@ func (j *judge) count() {
 	}
 }
 
-// isDone reports whether a slot of a service has completed.
-func (j *judge) isDone(t *api.Task, slot int) bool {
+// isCompleted reports whether a slot of a service has completed.
+func (j *judge) isCompleted(t *api.Task, slot int) bool {
 	return t.MayEnd() && j.Completed(j.Job.Name, t.Name, j.Job.Version, uint32(slot))
 }
 
@@ -153,7 +153,7 @@ func (j *judge) countSlots() (healthy, failing map[string]int) {
 	}
 	for _, t := range j.Job.Tasks {
 		for n := range t.Count {
-			if j.isDone(t, n) {
+			if j.isCompleted(t, n) {
 				good[slot{t.Name, n}] = true
 			}
 		}
@@ -273,7 +273,7 @@ func (j *judge) messages(cause string) (out []string) {
 			continue
 		}
 		repeated := seen[a.Message] || strings.HasSuffix(cause, ": "+a.Message)
-		if repeated || j.isDone(j.Job.Task(a.Task), a.Slot) {
+		if repeated || j.isCompleted(j.Job.Task(a.Task), a.Slot) {
 			continue
 		}
 		if len(out) < maxMessages {
