@@ -36,7 +36,8 @@ func (a *Agent) openAddresses() {
 
 // announceAddresses tells the cluster about each new external address until ctx is done.
 func (a *Agent) announceAddresses(ctx context.Context) error {
-	for announced := ""; ; {
+	announced := ""
+	for {
 		changed := a.addresses.Changed.Wait()
 		if external := a.addresses.External(); external != announced {
 			announced = external
@@ -52,7 +53,8 @@ func (a *Agent) announceAddresses(ctx context.Context) error {
 	}
 }
 
-// saveAddresses keeps the addresses on disk until ctx is done. It starts once others can depend on them.
+// saveAddresses keeps the addresses on disk until ctx is done. It only starts once the machine has joined. If the
+// machine had another address before, it first gives that address time to come back.
 func (a *Agent) saveAddresses(ctx context.Context) error {
 	earlier := a.cfg.EarlierAddresses().Own
 	earlierMayReturn := a.detectedAddress && earlier.IsGlobalUnicast()
@@ -105,37 +107,39 @@ func (a *Agent) learnAddress(ctx context.Context) error {
 func (a *Agent) learnAsClient(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed, retry := a.client.CurrentChanged(), time.Time{}
-		if server, connected := (upstream{a}).Current(); connected && !a.askSource(ctx, []string{server}) {
+		server, connected := upstream{a}.Current()
+		if connected && !a.askSource(ctx, []string{server}) {
 			retry = time.Now().Add(rejoinInterval)
 		}
 		signal.Wait(ctx, changed, retry)
 	}
 }
 
-// learnAsServer asks at the addresses in the Raft configuration and in -join. Those in gossip could lead through a
-// hostile node, which would then pass for this server. They are only the last resort of a server that has no peers yet.
+// learnAsServer asks at the addresses in the Raft configuration and in -join. An address from gossip could lead through
+// a hostile node, and this server would then take that node's address for its own. So it only uses gossip as a last
+// resort, while it has no peers.
 func (a *Agent) learnAsServer(ctx context.Context) {
 	newcomer := !a.credentials().Joined()
 	awaitJoined(ctx, a.credentials())
 	var asked []string
 	var due time.Time
-	lastLed := time.Now()
+	leaderSeen := time.Now()
 	for ; ctx.Err() == nil; signal.Pause(ctx, rejoinInterval) {
 		servers := a.server.Replica.ServerAddresses()
-		_, _, led := a.server.Replica.LeaderInfo()
-		if led {
-			lastLed = time.Now()
-		} else if time.Since(lastLed) > sourceInterval {
+		_, _, hasLeader := a.server.Replica.LeaderInfo()
+		if hasLeader {
+			leaderSeen = time.Now()
+		} else if time.Since(leaderSeen) > sourceInterval {
 			a.addresses.AnnounceSource()
 		}
-		settled := led && slices.Equal(servers, asked)
+		settled := hasLeader && slices.Equal(servers, asked)
 		if settled && time.Now().Before(due) {
 			continue
 		}
 		asked = slices.Clone(servers)
 		due = time.Now().Add(sourceInterval)
 		// A member avoids the address in -join, because a stranger may have it by now.
-		cutOff := !newcomer && !led && !a.askSource(ctx, servers)
+		cutOff := !newcomer && !hasLeader && !a.askSource(ctx, servers)
 		if newcomer || cutOff {
 			for _, ip := range gossip.Resolve(ctx, a.cfg.Join) {
 				servers = append(servers, netip.AddrPortFrom(ip, config.DefaultRPCPort).String())
@@ -146,7 +150,7 @@ func (a *Agent) learnAsServer(ctx context.Context) {
 		} else if len(asked) == 0 {
 			a.askSource(ctx, a.pool.DiscoverServers(ctx, a.cfg.Join))
 		} else if len(asked) > 1 {
-			due = time.Time{}
+			due = time.Time{} // No other server has answered, so ask again in the next round.
 		}
 	}
 }

@@ -14,7 +14,8 @@ import (
 	"cube/internal/protocol/address"
 )
 
-// The parts of the machine's memory that connections may hold. Garbage can triple them; see tuneGC in package command.
+// The machine's memory is divided by these to get what connections may hold. With garbage, they can take three times as
+// much; see tuneGC in package command.
 const (
 	strangersDivisor = 96 // about 200 handshakes for each GiB
 	signedInDivisor  = 32 // about 700 open requests for each GiB
@@ -23,7 +24,7 @@ const (
 // bytesPerStranger is enough for 300 machines that join from behind one address at once.
 const bytesPerStranger = 16 << 20
 
-// budgets bound what the connections to an agent's ports make it hold. Those of members that have proven who they are
+// budgets limit the memory that the connections to an agent's ports may hold. The connections of authenticated members
 // don't count.
 type budgets struct {
 	strangers *budget.Budget // until a connection has shown a certificate, a gossip key or a token

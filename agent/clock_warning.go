@@ -10,7 +10,9 @@ import (
 // without a real-time clock reboots, or when its clock is set back.
 func (a *Agent) checkClock() {
 	behind := time.Until(a.credentials().Self().Expires) - identity.Lifetime
-	if warned := a.clockBehind.Swap(behind > time.Hour); behind > time.Hour && !warned {
+	isBehind := behind > time.Hour
+	wasBehind := a.clockBehind.Swap(isBehind)
+	if isBehind && !wasBehind {
 		a.logger.Warn("this machine's clock is behind the servers' clocks", "by", behind.Round(time.Minute))
 	}
 }

@@ -136,7 +136,8 @@ func (c *CopyCheck) Run(ctx context.Context) error {
 // errOriginalAddress means that the machine has got the address of its supposed original.
 var errOriginalAddress = errors.New("the machine has the recorded address now")
 
-// needsAnswer is false for a machine that may be all there is of its cluster. It still asks, but doesn't insist.
+// needsAnswer reports whether the machine must wait for a server's answer. It need not if it may be its cluster's only
+// server. It then still asks.
 func (c *CopyCheck) needsAnswer() bool {
 	if c.server() == nil {
 		return !c.cfg.Server.Enabled
@@ -161,7 +162,8 @@ func (c *CopyCheck) investigate(ctx context.Context, needsAnswer bool) error {
 	for _, r := range c.roles {
 		defer r.AwaitConfirmation()()
 	}
-	for warned := false; ; {
+	warned := false
+	for {
 		found := q.ask(ctx, c.cfg, c.roles, false)
 		switch {
 		case ctx.Err() != nil:
@@ -186,8 +188,9 @@ func (c *CopyCheck) investigate(ctx context.Context, needsAnswer bool) error {
 	}
 }
 
-// confirmed reports whether the answers are enough for the machine to move. Without a leader, they may only come from
-// other copies. That will do for a server that is still on its own hardware, because there may be no leader without it.
+// confirmed reports whether the answers are enough for the machine to move. An answer without a leader is weak, because
+// it may come from another copy. It is still enough for a server on its own hardware, because the others may need that
+// server to elect a leader.
 func (c *CopyCheck) confirmed(found map[generation.Status]bool, needsAnswer bool) bool {
 	switch {
 	case found[generation.NoObjection]:
@@ -229,7 +232,8 @@ func (c *CopyCheck) awaitDecision(ctx context.Context) error {
 	if err := c.stopWorkloads(ctx); err != nil {
 		c.logger.Warn("failed to stop what the copy has left running", "error", err)
 	}
-	for due := time.Now(); !slices.ContainsFunc(c.roles, checkedRole.TakeOverRequested); {
+	due := time.Now()
+	for !slices.ContainsFunc(c.roles, checkedRole.TakeOverRequested) {
 		if !time.Now().Before(due) {
 			if c.gotOriginalAddress() {
 				c.load()
@@ -237,7 +241,9 @@ func (c *CopyCheck) awaitDecision(ctx context.Context) error {
 			}
 			due = time.Now().Add(reportInterval)
 			new(inquiry).ask(ctx, c.cfg, c.roles, true)
-			_ = c.eachRole((*generation.Counter).Save) // The other role may be a copy too. One record holds both back.
+			// The answers may show that the other role is a copy too. If saving that fails, the first role's record
+			// still keeps the machine from starting.
+			_ = c.eachRole((*generation.Counter).Save)
 		}
 		if !signal.Pause(ctx, checkInterval) {
 			return ctx.Err()
@@ -263,7 +269,8 @@ func (c *CopyCheck) takeOverFlags() string {
 	return " -data-dir " + c.cfg.DataDir
 }
 
-// stopWorkloads stops whatever outlives an agent. Volumes stay.
+// stopWorkloads stops what keeps running without an agent: the instances, the edge process and the tunnel. Volumes
+// stay.
 func (c *CopyCheck) stopWorkloads(ctx context.Context) error {
 	dir := c.dir(api.RoleClient)
 	if !c.cfg.Client.Enabled || !exists(dir) {

@@ -35,7 +35,7 @@ func guardDataDisk(cfg *config.Config) error {
 	return nil
 }
 
-// recordDataDisk adds the mount points of the data directory to the file used, unless that has them.
+// recordDataDisk adds the data directory's mount points to the file named by used, unless they are already in it.
 func recordDataDisk(dataDir, used, mounted string) error {
 	for _, role := range []api.Role{api.RoleServer, api.RoleClient} {
 		dir := withoutLinks(filepath.Join(dataDir, string(role)))
@@ -62,7 +62,8 @@ func checkDataDisk(dataDir, wanted, mounted string) error {
 	return nil
 }
 
-// hasIdentity reports whether an agent already keeps its state below the mount point. It then starts nothing anew.
+// hasIdentity reports whether an agent already keeps its state below the mount point. Such an agent continues with that
+// state, so it can't start an empty cluster.
 func hasIdentity(dataDir, mountPoint string) bool {
 	for _, role := range []api.Role{api.RoleServer, api.RoleClient} {
 		file := withoutLinks(filepath.Join(dataDir, string(role), identity.FileName))

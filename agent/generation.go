@@ -22,9 +22,10 @@ import (
 var ErrCopy = errors.New("another machine has this one's identity and a newer state")
 
 const (
-	// aloneInterval spares the disk of a machine whose only server is its own. That server answers for it.
+	// aloneInterval is the time between a client's check-ins if its own agent runs the cluster's only server. It is
+	// long to save disk writes. The server's own generation already reveals a copy of that machine.
 	aloneInterval = time.Minute
-	// lastCheckInTimeout is what a server that is down can add to the agent's shutdown.
+	// lastCheckInTimeout limits how long an unreachable server delays the agent's shutdown.
 	lastCheckInTimeout = 250 * time.Millisecond
 )
 
@@ -78,9 +79,11 @@ func (a *Agent) countGenerations(ctx context.Context, credentials *identity.Cred
 		if c.Original() != nil {
 			return a.stopAsCopy(c)
 		}
-		signal.Wait(ctx, due, start.Add(step(ctx)))
+		interval := step(ctx)
+		signal.Wait(ctx, due, start.Add(interval))
 	}
-	if credentials.Joined() { // Every snapshot of this run is older than the disk that it leaves.
+	// Advance once more, so that the disk is newer than every snapshot that was taken of it while the agent ran.
+	if credentials.Joined() {
 		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastCheckInTimeout)
 		defer cancel()
 		step(last)
@@ -116,7 +119,8 @@ func (a *Agent) checkInAsClient(ctx context.Context, claim generation.Record) []
 	return []generation.Answer{answer}
 }
 
-// checkNewSession comes before the node registers, so a machine that was replaced while it was off starts nothing.
+// checkNewSession checks in before the node registers. So a machine that was replaced while it was off starts no
+// instances.
 func (a *Agent) checkNewSession(ctx context.Context, conn client.Conn) error {
 	if a.clientGeneration == nil {
 		return nil

@@ -20,16 +20,19 @@ import (
 	"cube/internal/protocol/identity"
 )
 
-// inquiryDialTimeout is what an address that leads nowhere adds to a move. It allows for two lost packets.
+// inquiryDialTimeout limits how long an unreachable address delays the start of a machine that has moved. It allows for
+// two lost packets.
 const inquiryDialTimeout = 3500 * time.Millisecond
 
-// inquiry asks every server that a machine can find whether the machine is a copy.
+// inquiry asks the servers whether this machine is a copy. It is one if they know a machine that has the same identity,
+// another address and a newer generation.
 type inquiry struct {
 	callers  sync.Map // the addresses of servers that have asked this one, as netip.Addr
 	answered bool     // a server has answered in the last round
 }
 
-// ask sends one round of queries for each role, notes the answers in its counter, and returns their statuses.
+// ask queries every server that it can find, once for each role. It records each answer in that role's generation
+// counter, and returns the set of statuses. waiting tells the servers that the machine already knows that it is a copy.
 func (q *inquiry) ask(ctx context.Context, cfg config.Config, roles []checkedRole,
 	waiting bool) map[generation.Status]bool {
 	dial := func(ctx context.Context, addr string) (net.Conn, error) {
@@ -50,6 +53,9 @@ func (q *inquiry) ask(ctx context.Context, cfg config.Config, roles []checkedRol
 		for _, r := range roles {
 			all.Go(func() {
 				status := r.query(ctx, dial, addr, waiting)
+				if status == "" {
+					return
+				}
 				mu.Lock()
 				defer mu.Unlock()
 				found[status] = true
@@ -67,7 +73,6 @@ func (q *inquiry) ask(ctx context.Context, cfg config.Config, roles []checkedRol
 		})
 	}
 	all.Wait()
-	delete(found, "")
 	q.answered = len(found) > 0
 	return found
 }
@@ -79,7 +84,8 @@ func (r checkedRole) query(ctx context.Context, dial func(context.Context, strin
 	if err != nil {
 		return ""
 	}
-	answer, err := generation.Query{Claim: r.Claim(), Waiting: waiting}.Ask(ctx, conn, r.credentials)
+	request := generation.Query{Claim: r.Claim(), Waiting: waiting}
+	answer, err := request.Ask(ctx, conn, r.credentials)
 	if err != nil {
 		return ""
 	}
@@ -87,8 +93,9 @@ func (r checkedRole) query(ctx context.Context, dial func(context.Context, strin
 	return answer.Status
 }
 
-// contacts returns the gossip addresses at which there may be members. The machine's former addresses are among them,
-// since its original may be the only server. After a real move they only time out, so they go once a server answers.
+// contacts returns the addresses at which there may be members. It includes this machine's previous addresses: if the
+// machine is a copy, its original may be the only server. If it has only moved, those addresses time out. So they are
+// left out once a server has answered.
 func (q *inquiry) contacts(cfg config.Config, roles []checkedRole) []string {
 	contacts := append([]string(nil), cfg.Join...)
 	add := func(ip netip.Addr) {
@@ -98,7 +105,8 @@ func (q *inquiry) contacts(cfg config.Config, roles []checkedRole) []string {
 	}
 	for _, r := range roles {
 		dir := filepath.Join(cfg.DataDir, string(r.role))
-		contacts = append(contacts, (&peerCache{path: filepath.Join(dir, serversFile)}).load()...)
+		cache := peerCache{path: filepath.Join(dir, serversFile)}
+		contacts = append(contacts, cache.load()...)
 		if q.answered {
 			continue
 		}
@@ -151,14 +159,19 @@ func (q *inquiry) answerOthers(ctx context.Context, cfg config.Config,
 
 func (q *inquiry) answer(ctx context.Context, conn *identity.Conn, own *identity.Credentials, table *generation.Table) {
 	key := generation.KeyOf(conn.Peer)
-	fromOtherMachine := conn.Protocol == identity.ProtocolGeneration && key != generation.KeyOf(own.Self())
-	if !fromOtherMachine || generation.VerifyServer(own, conn.Peer) != nil {
+	wrongProtocol := conn.Protocol != identity.ProtocolGeneration
+	if wrongProtocol || key == generation.KeyOf(own.Self()) {
+		conn.Close()
+		return
+	}
+	if err := generation.VerifyServer(own, conn.Peer); err != nil {
 		conn.Close()
 		return
 	}
 	q.callers.Store(address.Of(conn.RemoteAddr().String()), true)
 	generation.Serve(ctx, conn, func(query generation.Query) generation.Answer {
 		answer := table.Judge(key, query.Claim)
+		// This server has not started Raft yet, so its table may be out of date.
 		if answer.Status == generation.NoObjection {
 			answer.Status = generation.Leaderless
 		}

@@ -175,7 +175,8 @@ func (a *Agent) joinAddresses() []string {
 // discoverServers finds servers without gossip and passes their addresses to the client.
 func (a *Agent) discoverServers(ctx context.Context) []string {
 	servers := a.pool.DiscoverServers(ctx, a.joinAddresses())
-	if old := a.discovered.Swap(&servers); old == nil || !slices.Equal(*old, servers) {
+	old := a.discovered.Swap(&servers)
+	if old == nil || !slices.Equal(*old, servers) {
 		a.membersChanged.Notify()
 	}
 	return slices.Clone(servers)
@@ -273,9 +274,8 @@ func (a *Agent) gossipKeys() []*seal.Key {
 func (a *Agent) foundExistingCluster(discovered []string) bool {
 	peers := a.pool.Servers()
 	// The first leader announces the cluster a moment before the other initial servers learn about it.
-	existing := len(discovered) > 0 && !slices.ContainsFunc(discovered, func(addr string) bool {
-		return addr != a.advertised(a.rpc) && slices.Contains(peers, addr)
-	})
+	isOtherPeer := func(addr string) bool { return addr != a.advertised(a.rpc) && slices.Contains(peers, addr) }
+	existing := len(discovered) > 0 && !slices.ContainsFunc(discovered, isOtherPeer)
 	bootstrapping := a.bootstrapKey != nil && !existing
 	if a.bootstrapping.Swap(bootstrapping) != bootstrapping {
 		a.serverCredentials.Changed.Notify()

@@ -25,9 +25,8 @@ func (a *Agent) listen() (err error) {
 		return err
 	}
 	if moved {
-		a.notes = append(a.notes,
-			fmt.Sprintf("Port %d is in use: serving the HTTP API at %s instead", port,
-				a.http.Addr()))
+		note := fmt.Sprintf("Port %d is in use: serving the HTTP API at %s instead", port, a.http.Addr())
+		a.notes = append(a.notes, note)
 	}
 	if a.cfg.Server.Enabled {
 		a.rpc, moved, err = listen(a.cfg.Network, a.cfg.Bind, config.DefaultRPCPort, allowFallback)
@@ -35,9 +34,9 @@ func (a *Agent) listen() (err error) {
 			return err
 		}
 		if moved {
-			a.notes = append(a.notes, fmt.Sprintf(
-				"Port %d is in use: listening for servers and clients on %s instead", config.DefaultRPCPort,
-				a.rpc.Addr()))
+			note := fmt.Sprintf("Port %d is in use: listening for servers and clients on %s instead",
+				config.DefaultRPCPort, a.rpc.Addr())
+			a.notes = append(a.notes, note)
 		}
 	}
 	gossipPort, moved, err := gossipPort(a.cfg.Network, a.cfg.Bind, allowFallback)
@@ -45,9 +44,8 @@ func (a *Agent) listen() (err error) {
 		return err
 	}
 	if moved {
-		a.notes = append(a.notes, fmt.Sprintf("Port %d is in use: using port %d for gossip instead",
-			config.DefaultGossipPort,
-			gossipPort))
+		note := fmt.Sprintf("Port %d is in use: using port %d for gossip instead", config.DefaultGossipPort, gossipPort)
+		a.notes = append(a.notes, note)
 	}
 	a.gossip = net.JoinHostPort(a.cfg.Advertise, strconv.Itoa(gossipPort))
 	return a.listenLocal()
@@ -139,7 +137,8 @@ func (a *Agent) listenLocal() error {
 	addrs := []string{a.http.Addr().String()}
 	if a.rpc != nil {
 		addrs = append(addrs, a.rpc.Addr().String())
-		if !net.ParseIP(a.cfg.Advertise).Equal(net.ParseIP(a.cfg.Bind)) && !net.ParseIP(a.cfg.Bind).IsUnspecified() {
+		advertise, bind := net.ParseIP(a.cfg.Advertise), net.ParseIP(a.cfg.Bind)
+		if !advertise.Equal(bind) && !bind.IsUnspecified() {
 			addrs = append(addrs, a.advertised(a.rpc))
 		}
 	}

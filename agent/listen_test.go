@@ -14,19 +14,20 @@ import (
 	"cube/agent/config"
 )
 
-func TestPorts(t *testing.T) {
+func TestPortFallsBackOnlyIfAllowed(t *testing.T) {
+	const mayMove, fixed = true, false
 	n := card{taken: map[string]bool{"127.0.0.1:5555": true, "127.0.0.1:5557": true, "127.0.0.1:5567": true}}
-	if _, _, err := listen(n, "127.0.0.1", 5555, false); err == nil || !strings.Contains(err.Error(), "5555") {
-		t.Errorf("a server whose port is taken: %v", err)
+	if _, _, err := listen(n, "127.0.0.1", 5555, fixed); err == nil || !strings.Contains(err.Error(), "5555") {
+		t.Errorf("listen on a taken port: got %v, want an error that names port 5555", err)
 	}
-	if _, moved, err := listen(n, "127.0.0.1", 5555, true); err != nil || !moved {
-		t.Errorf("a client whose port is taken: moved %v, %v", moved, err)
+	if _, moved, err := listen(n, "127.0.0.1", 5555, mayMove); err != nil || !moved {
+		t.Errorf("listen with a fallback: moved = %v, error = %v, want another port", moved, err)
 	}
-	if port, moved, err := gossipPort(n, "127.0.0.1", true); err != nil || !moved || port != 5577 {
-		t.Errorf("gossip moved to %d (%v), %v", port, moved, err)
+	if port, moved, err := gossipPort(n, "127.0.0.1", mayMove); err != nil || !moved || port != 5577 {
+		t.Errorf("gossip with a fallback: port = %d, moved = %v, error = %v, want port 5577", port, moved, err)
 	}
-	if _, _, err := gossipPort(n, "127.0.0.1", false); err == nil {
-		t.Error("the server fell back to another gossip port")
+	if _, _, err := gossipPort(n, "127.0.0.1", fixed); err == nil {
+		t.Error("gossip on a taken port succeeded, want an error")
 	}
 }
 
@@ -67,18 +68,18 @@ func (a addr) String() string { return string(a) }
 func TestFailedStartRemovesDataDir(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("TMPDIR", dir)
-	for name, spoil := range map[string]func(*config.Config){
-		"the level of the log": func(c *config.Config) { c.LogLevel = "loud" },
-		"the port":             func(c *config.Config) { c.HTTP = "127.0.0.1:99999" },
+	for name, breakConfig := range map[string]func(*config.Config){
+		"invalid log level": func(c *config.Config) { c.LogLevel = "loud" },
+		"invalid port":      func(c *config.Config) { c.HTTP = "127.0.0.1:99999" },
 	} {
 		cfg := config.Dev()
 		cfg.Network = card{own: "127.0.0.1"}
-		spoil(&cfg)
+		breakConfig(&cfg)
 		if _, err := New(cfg, io.Discard); err == nil {
-			t.Errorf("%s: it starts", name)
+			t.Errorf("%s: New succeeded, want an error", name)
 		}
 		if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
-			t.Errorf("%s: %v is left, %v", name, left, err)
+			t.Errorf("%s: files left behind: %v, error = %v", name, left, err)
 		}
 	}
 }

@@ -16,8 +16,8 @@ const (
 	stateTimeout = time.Minute
 )
 
-// MachineIsStopping reports whether systemd or OpenRC is rebooting the machine or switching it off. The agent gets the
-// same signal then as for its own restart.
+// MachineIsStopping reports whether systemd or OpenRC is rebooting the machine or switching it off. The signal doesn't
+// tell: the agent gets the same one when only its service restarts.
 func MachineIsStopping() bool {
 	if _, err := os.Stat("/run/systemd/system"); err != nil {
 		return readText("/run/openrc/softlevel") == "shutdown"
@@ -29,7 +29,8 @@ func MachineIsStopping() bool {
 }
 
 // awaitStop returns when the agent may begin to stop. If the machine is going down, it first stops the instances. The
-// whole agent still runs meanwhile, so they can reach other services, and the servers take them out of rotation.
+// rest of the agent keeps running meanwhile, so the instances can reach other services, and the servers take them out
+// of rotation.
 func (a *Agent) awaitStop(ctx context.Context, requested <-chan struct{}) error {
 	select {
 	case <-requested:

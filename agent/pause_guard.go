@@ -48,7 +48,8 @@ func (g pauseGuard) start(p pause.Writers) (dismiss func(), err error) {
 	return dismiss, nil
 }
 
-// guardPause is the process. The end of its input means that the agent has died.
+// guardPause is the main function of the guard process. It resumes the instances once the time limit has passed or its
+// input ends. The end of the input means that the agent has died.
 func guardPause(in io.Reader) (exitCode int) {
 	var g pauseGuard
 	if json.NewDecoder(in).Decode(&g) != nil {

@@ -15,6 +15,9 @@ import (
 // serversFile contains the gossip addresses of known servers, one per line.
 const serversFile = "gossip-servers"
 
+// maxCachedServers limits how many addresses are read from serversFile.
+const maxCachedServers = 64
+
 // peerCache persists the addresses of known servers so that a restarted agent can rejoin the cluster even if its -join
 // address is down or points to the agent itself. Read and write errors are not fatal.
 type peerCache struct {
@@ -51,10 +54,9 @@ func (a *peerCache) load() []string {
 	}
 	var servers []string
 	for line := range strings.Lines(string(b)) {
-		if addr := strings.TrimSpace(line); len(servers) < 64 {
-			if _, err := netip.ParseAddrPort(addr); err == nil {
-				servers = append(servers, addr)
-			}
+		addr := strings.TrimSpace(line)
+		if _, err := netip.ParseAddrPort(addr); err == nil && len(servers) < maxCachedServers {
+			servers = append(servers, addr)
 		}
 	}
 	return servers

@@ -31,7 +31,8 @@ func (a *Agent) reload(ctx context.Context, caller api.Caller) (rest.ReloadResul
 	a.reloadMu.Lock()
 	defer a.reloadMu.Unlock()
 	next, result, err := a.reloader.Plan()
-	if auditErr := a.auditReload(ctx, caller, result, err); err == nil {
+	auditErr := a.auditReload(ctx, caller, result, err) // A failed reload is audited too.
+	if err == nil {
 		err = auditErr
 	}
 	if err != nil {

@@ -46,7 +46,8 @@ func (a *Agent) reportToSystemd(ctx context.Context) error {
 		case <-connection:
 		case <-code:
 		case <-ctx.Done():
-			if !a.restarting.Load() { // systemd would kill a process that says this and then stays
+			// A restart keeps the process. systemd would kill a process that reports STOPPING and doesn't exit.
+			if !a.restarting.Load() {
 				a.notifySystemd("STOPPING=1\nSTATUS=Stopping")
 			}
 			return nil

@@ -52,6 +52,7 @@ func engineIsElsewhere(address string) bool {
 		return false
 	}
 	if u.Scheme == "unix" || u.Host == "" {
+		// A rootless engine has its socket there, and runs in a network namespace of its own.
 		return strings.HasPrefix(u.Path, "/run/user/")
 	}
 	return u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback()

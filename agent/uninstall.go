@@ -33,7 +33,8 @@ const (
 	// packageConfig is the configuration of the packaged service.
 	packageConfig  = "/etc/cube"
 	packageService = "cube.service"
-	// removedIDFile replaces node-id while volumes are kept. It finds them later, and a new agent gets a new ID.
+	// removedIDFile replaces node-id while volumes are kept. A later uninstall needs the ID to find them, but a new
+	// agent must not reuse it.
 	removedIDFile = "uninstalled-node-id"
 	// disownedID is what removedIDFile holds in a copy of a data directory. It matches nothing in Docker.
 	disownedID = "copy"
@@ -179,7 +180,7 @@ func (i *Installation) findClientObjects(ctx context.Context) {
 	}
 }
 
-// mayHaveDocker tells an engine that is down from one that was never there.
+// mayHaveDocker reports whether an engine that doesn't answer may just be down, rather than not installed.
 func (i *Installation) mayHaveDocker() bool {
 	installed := func(program string) bool {
 		_, err := exec.LookPath(program)
@@ -251,7 +252,7 @@ func (i *Installation) Remove(ctx context.Context, volumes []string, force bool,
 	return err
 }
 
-// terminate asks an agent to stop, and waits for it. takeLock shows the result.
+// terminate asks an agent to stop, and waits for it. To learn whether it has stopped, call takeLock.
 func terminate(ctx context.Context, pid int) {
 	ctx, cancel := context.WithTimeout(ctx, agentStopTimeout)
 	defer cancel()
@@ -323,7 +324,8 @@ func (i *Installation) removeClientState(volumes []string) error {
 		}
 	}
 	volume.RemoveIfEmpty(i.path("client", "volumes"))
-	// Only the state shows that this is a copy. Without it, the next call would remove the original's objects.
+	// Only the state shows that this directory is a copy, and the state is deleted next. So forget the node's ID, or
+	// another uninstall would remove the original's Docker objects.
 	if i.copied {
 		if err := os.WriteFile(i.path("client", removedIDFile), []byte(disownedID), 0o600); err != nil {
 			return err

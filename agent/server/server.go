@@ -248,7 +248,8 @@ func (s *Server) Run(ctx context.Context, handler session.Handler) error {
 	<-run.Done()
 	// A follower whose disk has stalled still answers heartbeats, so a write can wait for it forever. Without its
 	// connections, the leader steps down and fails such writes.
-	defer time.AfterFunc(shutdownTimeout/5, func() { s.stream.Close() }).Stop()
+	disconnect := time.AfterFunc(shutdownTimeout/5, func() { s.stream.Close() })
+	defer disconnect.Stop()
 	select {
 	case err := <-ended:
 		return err

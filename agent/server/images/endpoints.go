@@ -231,13 +231,16 @@ func (s *Service) checkImageConfig(p api.ImagePush) (*ociarchive.Config, error) 
 	return config, nil
 }
 
-// recordRefusal makes a lack of room a problem of the cluster. The error itself may only reach a pipeline's log.
+// recordRefusal reports a push that found no room as a problem of the cluster. Otherwise, the error might only appear
+// in a pipeline's log.
 func (s *Service) recordRefusal(p api.ImagePush, refusal error) {
+	if api.CodeOf(refusal) != api.CodeTooLarge {
+		return
+	}
 	known := func(u model.RefusedUpload) bool { // Retries must not fill the log.
 		return u.Namespace == p.Namespace && s.replica.Time().Sub(u.At) < time.Minute
 	}
-	if api.CodeOf(refusal) != api.CodeTooLarge ||
-		slices.ContainsFunc(s.replica.Snapshot().RefusedUploads(s.replica.Time()), known) {
+	if slices.ContainsFunc(s.replica.Snapshot().RefusedUploads(s.replica.Time()), known) {
 		return
 	}
 	note := &fsm.RecordRefusedUpload{Namespace: p.Namespace, Name: p.Name}

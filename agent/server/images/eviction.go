@@ -12,7 +12,8 @@ import (
 	"cube/internal/protocol/rpc"
 )
 
-// makeRoom evicts the fewest old images with which a push fits. If it wouldn't fit without them either, they all stay.
+// makeRoom evicts as few old images as are needed for a push to fit. If evicting all of them wouldn't be enough, it
+// evicts none.
 func (s *Service) makeRoom(ctx context.Context, push rpc.BlobSet, fits func(rpc.Eviction) bool) error {
 	snapshot := s.replica.Snapshot()
 	users := map[imagestore.Key]int{}
@@ -56,7 +57,8 @@ func (s *Service) CheckRoom(_ context.Context, e rpc.Eviction) error {
 	return nil
 }
 
-// spareFor returns what a push may evict, in order. Its own namespace pays first, and others keep their tags.
+// spareFor returns the images that a push may evict, in order. Those of its own namespace come first. Of other
+// namespaces, it may only evict images without tags.
 func (s *Service) spareFor(snapshot *fsm.Snapshot, push rpc.BlobSet) []*api.Image {
 	var own, others []*api.Image
 	for _, i := range snapshot.SpareImages(s.replica.Time()) {

@@ -46,8 +46,8 @@ func (u *tagUse) wantsPull(pull api.PullPolicy) bool {
 	return pull == api.PullAll || u.task.Pull == api.PullAlways
 }
 
-// asksNode is false for most edits in the web UI, which keep their images. Without api.CapHost, a job can only keep the
-// local pin that it has.
+// asksNode reports whether to ask the node what it has under the tag. Most edits in the web UI keep their images, so
+// they don't ask. Neither does a job without api.CapHost, which can only keep the local pin that it has.
 func (u *tagUse) asksNode(pull api.PullPolicy, p Purpose) bool {
 	if u.job.NoHost {
 		return false
@@ -143,8 +143,9 @@ func (s *Service) lookUpLocal(ctx context.Context, u *tagUse, pull api.PullPolic
 	return l
 }
 
-// preferNode steers a new project to the node that has its image. A constraint would also keep it from moving to a
-// node that has got the same image. Later versions inherit the affinity, or its removal would count as a change.
+// preferNode steers a new project to the node that has its image. It uses an affinity, because a constraint would keep
+// the project from moving to another node with the same image. Later versions inherit the affinity, or its removal
+// would count as a change.
 func (u *tagUse) preferNode(chosen string, current *api.Job) {
 	const attribute, weight = "node.id", 100
 	isOurs := func(a api.Affinity) bool { return a.Attribute == attribute && a.Weight == weight }

@@ -21,7 +21,7 @@ const (
 	comparePause = 3 * time.Second
 	// compareRetry is the delay after a node has failed to answer.
 	compareRetry = time.Minute
-	// maxCompared limits the questions about one job. Nobody loads an image by hand on more nodes.
+	// maxCompared limits the queries for one job. Images are rarely loaded by hand on more nodes than that.
 	maxCompared = 32
 )
 

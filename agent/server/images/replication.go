@@ -139,7 +139,7 @@ func (s *Service) fetchBlob(ctx context.Context, namespace string, b api.Blob, f
 	for _, p := range s.blobSources() {
 		err := s.copyBlob(ctx, p.ID, namespace, b)
 		switch api.CodeOf(err) {
-		case "", api.CodeTooLarge:
+		case "", api.CodeTooLarge: // The copy has succeeded, or this server has no room for it.
 			return err
 		case api.CodeNotFound:
 			continue

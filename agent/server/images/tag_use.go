@@ -170,7 +170,8 @@ func (u *tagUse) query() model.TagQuery {
 		NoHost: u.job.NoHost}
 }
 
-// asksRegistry spares the registries, which limit requests. The web editor asks for a plan whenever its user pauses.
+// asksRegistry reports whether to look the tag up in its registry. It avoids needless lookups, because registries limit
+// requests, and the web editor asks for a plan whenever its user pauses.
 func (u *tagUse) asksRegistry(pull api.PullPolicy, p Purpose) bool {
 	if u.newToRegistry() || u.losesNodeImage() {
 		return pull != api.PullNone || p == ForSubmit

@@ -89,7 +89,7 @@ func (r imageReader) read(ctx context.Context, built []api.BuiltImage) (*api.Ima
 			return &api.ImageFacts{Volumes: cleanPaths(built[i].Volumes)}, nil
 		}
 		return r.assumedFacts(), nil
-	case r.job.NoHost && !api.IsPinned(r.image): // What a node has under the name may be another's.
+	case r.job.NoHost && !api.IsPinned(r.image): // A node's image of that name may belong to somebody else.
 		return r.assumedFacts(), nil
 	case r.purpose == ForSimulate:
 		return r.assumedFacts(), nil
@@ -106,7 +106,8 @@ func (r imageReader) read(ctx context.Context, built []api.BuiltImage) (*api.Ima
 
 func (r imageReader) changed() bool { return r.image != r.before.Image }
 
-// assumedFacts stands in for the facts of an image that nobody can read. No job loses a volume for that reason.
+// assumedFacts returns the facts to use if no node can read the image. They come from the job's current version, so
+// that the job doesn't lose a volume.
 func (r imageReader) assumedFacts() *api.ImageFacts {
 	current := cmp.Or(r.snapshot.Job(r.job.Name), &api.Job{})
 	facts := &api.ImageFacts{Database: slices.Contains(current.Databases, r.task.Name)}
@@ -116,7 +117,8 @@ func (r imageReader) assumedFacts() *api.ImageFacts {
 	return facts
 }
 
-// askNodes only pulls if the check at the instance's start would come too late.
+// askNodes reads the image's facts on a node. It only pulls the image if the check at the instance's start would come
+// too late: the old instance would have stopped by then, or the job needs the facts for its automatic volumes.
 func (r imageReader) askNodes(ctx context.Context, pinned bool) (*api.ImageFacts, error) {
 	nodes, running := r.nodes()
 	stopsFirst := running != nil && r.stopsFirst()
@@ -151,7 +153,7 @@ func (r imageReader) stopsFirst() bool {
 	return r.job.AutoVolumes && r.before.KeepsData()
 }
 
-// askInTurn tries the cheap ways first.
+// askInTurn tries the cheapest source first: the nodes' own images, then the registry, and then a pull.
 func (r imageReader) askInTurn(ctx context.Context, nodes []*api.Node, pinned, pull bool) (*api.ImageFacts, error) {
 	facts, err := r.ask(ctx, nodes, model.FromNode)
 	if err == nil {
@@ -170,7 +172,8 @@ func (r imageReader) askInTurn(ctx context.Context, nodes []*api.Node, pinned, p
 func (r imageReader) nodes() (nodes []*api.Node, running *api.Node) {
 	var own *api.Node
 	for row := range r.snapshot.JobRows(r.job.Name) {
-		if row.Task != r.task.Name && r.job.Task(row.Task) != nil { // One that is gone may have been renamed.
+		// Skip the job's other tasks. A task that is gone counts, because it may be this one under its old name.
+		if row.Task != r.task.Name && r.job.Task(row.Task) != nil {
 			continue
 		}
 		n := r.snapshot.Node(row.Node)
@@ -186,7 +189,8 @@ func (r imageReader) nodes() (nodes []*api.Node, running *api.Node) {
 	}
 	nodes = r.service.nodesToAsk(r.snapshot, r.query(model.FromNode))
 	if own != nil {
-		nodes = slices.Insert(slices.DeleteFunc(nodes, func(n *api.Node) bool { return n == own }), 0, own)
+		nodes = slices.DeleteFunc(nodes, func(n *api.Node) bool { return n == own })
+		nodes = slices.Insert(nodes, 0, own)
 	}
 	return nodes, running
 }

@@ -48,14 +48,15 @@ func (s *Service) AuditEntries(ctx context.Context, q api.AuditQuery) (*api.Audi
 func (s *Service) addRefusals(ctx context.Context, page *api.AuditPage, q api.AuditQuery) {
 	ctx, cancel := context.WithTimeout(ctx, peers.CallTimeout)
 	defer cancel()
-	for _, refusals := range askAllServers(s, func(name string, p peer) *api.AuditPage {
+	pages := askAllServers(s, func(name string, p peer) *api.AuditPage {
 		refusals, err := p.Refusals(ctx, &q)
 		if err != nil {
 			return &api.AuditPage{Warnings: []string{
 				fmt.Sprintf("failed to fetch denied requests from server %s: %s", name, err)}}
 		}
 		return refusals
-	}) {
+	})
+	for _, refusals := range pages {
 		page.Entries = append(page.Entries, refusals.Entries...)
 		page.Warnings = append(page.Warnings, refusals.Warnings...)
 		page.More = page.More || refusals.More
@@ -109,7 +110,7 @@ func (s *Service) VerifyAuditCopy(ctx context.Context, head *api.AuditHead) (*ap
 	defer cancel()
 	var result *api.AuditCopy
 	done := make(chan error, 1)
-	go func() { // This is abandoned if the disk hangs.
+	go func() { // This goroutine is abandoned if the disk hangs.
 		var err error
 		result, err = s.verifyFiles(ctx, head)
 		done <- err

@@ -110,7 +110,8 @@ func (s *Service) AwaitFiles(ctx context.Context, seq uint64) (fsm.AuditTail, er
 	for {
 		changed := s.replica.Watch(fsm.WatchKey{Table: fsm.TableAudit})
 		tail := s.replica.Snapshot().AuditTail()
-		if _, err := s.files.write(tail, false); tail.Head.Seq >= seq && !errors.Is(err, errAuditBehind) {
+		_, err := s.files.write(tail, false)
+		if tail.Head.Seq >= seq && !errors.Is(err, errAuditBehind) {
 			return tail, err
 		}
 		if !signal.Wait(ctx, changed, time.Now().Add(auditWriteInterval)) {

@@ -122,7 +122,8 @@ func (w *Writer) Append(lines []string, head api.AuditHead) error {
 	if err != nil || head.Seq <= written.Seq {
 		return err
 	}
-	lines = lines[len(lines)-int(min(uint64(len(lines)), head.Seq-written.Seq)):]
+	unwritten := int(min(uint64(len(lines)), head.Seq-written.Seq))
+	lines = lines[len(lines)-unwritten:]
 	for len(lines) > 0 {
 		seq := head.Seq - uint64(len(lines)) + 1
 		file := w.fileOf(seq)
@@ -158,8 +159,8 @@ func (w *Writer) write(file uint64, lines []string, next uint64) error {
 	return errors.Join(err, f.Close())
 }
 
-// reserve sets room aside for the next entries. Otherwise, a full disk would keep people from the exec session in which
-// they free it. A file that is complete gives the room back. Both are best efforts.
+// reserve sets room aside for the next entries. An exec session needs an audit entry, and people may need such a
+// session to free a full disk. A complete file gives the room back. Errors are ignored.
 func (w *Writer) reserve(f *os.File, complete bool) {
 	const step = 1 << 20
 	info, err := f.Stat()
@@ -169,6 +170,6 @@ func (w *Writer) reserve(f *os.File, complete bool) {
 	if complete {
 		_ = f.Truncate(info.Size())
 	} else {
-		_ = diskspace.Reserve(f, (info.Size()/step+2)*step)
+		_ = diskspace.Reserve(f, (info.Size()/step+2)*step) // leaves between one and two steps free
 	}
 }

@@ -20,8 +20,9 @@ func (r *readings) add(t time.Time) {
 
 func (r *readings) enough() bool { return len(r.times) >= r.quorum }
 
-// bounds returns the times that a majority of the voters have reached, and have not passed. If an odd number of voters
-// have all answered, both are the median. There must be enough readings.
+// bounds returns the range in which the right time lies. A majority of the voters' clocks show earliest or later, and a
+// majority show latest or earlier. If an odd number of voters have all answered, both are the median. There must be
+// enough readings.
 func (r *readings) bounds() (earliest, latest time.Time) {
 	return r.times[len(r.times)-r.quorum], r.times[r.quorum-1]
 }

@@ -74,9 +74,10 @@ func (s *Service) read(ctx context.Context, server string, at time.Time) *rpc.Cl
 	if err != nil || took > readTimeout {
 		return nil
 	}
-	back := at.Sub(asked) - took/2
-	c.Machine = c.Machine.Add(back)
-	c.Cluster = c.Cluster.Add(back)
+	// Assume that the server has read its clocks halfway through the round trip.
+	shift := at.Sub(asked) - took/2
+	c.Machine = c.Machine.Add(shift)
+	c.Cluster = c.Cluster.Add(shift)
 	return c
 }
 
@@ -110,7 +111,8 @@ func (s *Service) readVoters(ctx context.Context) *readings {
 
 // FollowTime copies the leader's time until ctx is done. It calls jumped after each large change.
 func (s *Service) FollowTime(ctx context.Context, jumped func()) error {
-	for delay := time.Duration(0); ; {
+	var delay time.Duration
+	for {
 		changed := s.replica.LeaderChanged()
 		leader, self, known := s.replica.LeaderInfo()
 		if self || !known {
@@ -160,7 +162,8 @@ func (s *Service) ConfirmTime(ctx context.Context) error {
 	}
 	lastEntry := time.Unix(0, snapshot.Now())
 	now := r.initial(lastEntry)
-	if !s.confirmed.Swap(true) && now.Before(snapshot.Trust().RootCreated) {
+	wasConfirmed := s.confirmed.Swap(true)
+	if !wasConfirmed && now.Before(snapshot.Trust().RootCreated) {
 		now = lastEntry // The machines have probably booted without a clock. Give NTP the jumpDelay to set them.
 	}
 	s.replica.SetTime(now, r.at)

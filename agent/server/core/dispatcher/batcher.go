@@ -51,10 +51,8 @@ type request[In, Out any] struct {
 
 // newForwarder returns a batcher for forwarding node reports to the leader.
 func newForwarder() *batcher[*rpc.Report, rpc.ReportOutcome] {
-	return &batcher[*rpc.Report, rpc.ReportOutcome]{size: func(r *rpc.Report) (statuses,
-		bytes int) {
-		return sizeOf(r.Statuses)
-	}}
+	size := func(r *rpc.Report) (statuses, bytes int) { return sizeOf(r.Statuses) }
+	return &batcher[*rpc.Report, rpc.ReportOutcome]{size: size}
 }
 
 // newCommitter returns a batcher for committing status updates on the leader.

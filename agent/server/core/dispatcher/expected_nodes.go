@@ -85,7 +85,7 @@ func (s *Service) awaitNode(ctx context.Context, l *replica.Leadership, id strin
 	}
 }
 
-// expectedRoute sends requests to a node once the leader has heard of it.
+// expectedRoute delays each request until a new leader knows whether the node is connected.
 type expectedRoute struct {
 	service *Service
 	node    string

@@ -53,7 +53,7 @@ func checkAddress(snapshot *fsm.Snapshot, servers []string, moved *movedNodes, n
 	}
 	for _, server := range servers {
 		if host, _, _ := net.SplitHostPort(server); same(host) {
-			if snapshot.EdgeAllowed(n.ID) { // as are all nodes that have joined on a server's machine
+			if snapshot.EdgeAllowed(n.ID) { // Every node that has joined on a server's machine has this permission.
 				return nil
 			}
 			return refuse("it belongs to a server")

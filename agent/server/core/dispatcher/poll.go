@@ -187,10 +187,9 @@ func (s *Service) withAssignments(snapshot *fsm.Snapshot, r *rpc.PollRequest,
 		}
 		assignment := model.Assignment{
 			ID: row.ID, Job: row.Job, Version: row.Version, Task: row.Task, Slot: row.Slot, Desired: row.Desired,
-			SkipShutdownDelay: row.SkipShutdownDelay,
-			Ports:             snapshot.Ports(row.ID), Devices: snapshot.Claims(row.ID), Restarts: row.Restarts,
-			Phase: row.Phase,
-			Seq:   row.Seq, SkipDrain: snapshot.SkipsDrain(&row), TokenIndex: row.TokenIndex,
+			SkipShutdownDelay: row.SkipShutdownDelay, Ports: snapshot.Ports(row.ID), Devices: snapshot.Claims(row.ID),
+			Restarts: row.Restarts, Phase: row.Phase, Seq: row.Seq, SkipDrain: snapshot.SkipsDrain(&row),
+			TokenIndex: row.TokenIndex,
 		}
 		slot := fsm.ServiceTarget{Job: row.Job, Task: row.Task, Slot: int(row.Slot)}
 		if address := snapshot.ServiceAddress(slot); address.IsValid() {
@@ -228,7 +227,7 @@ func isMoved(s *fsm.Snapshot, row *model.AllocationRow) bool {
 	return previous.Live() || previous.Desired == api.DesiredStop
 }
 
-// assignmentBytes estimates the encoded size of an assignment whose names are long.
+// assignmentBytes estimates the encoded size of an assignment. It assumes that all names are long.
 func assignmentBytes(a *model.Assignment) int {
 	return 128 * (2 + len(a.Ports) + len(a.Devices) + len(a.HadVolumes))
 }

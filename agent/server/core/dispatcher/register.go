@@ -155,7 +155,7 @@ func registerCommand(snapshot *fsm.Snapshot, r *rpc.Registration, clean bool) *f
 		if known.Status != api.NodeDown || item.Stopping {
 			continue
 		}
-		active := item.Phase == api.PhaseRunning || item.Phase == api.PhasePreparing // as a prestart hook is
+		active := item.Phase == api.PhaseRunning || item.Phase == api.PhasePreparing // includes prestart hooks
 		if active || snapshot.Held() {
 			c.Running = append(c.Running, item.ID)
 		}
@@ -246,9 +246,9 @@ func reconcileInventory(snapshot *fsm.Snapshot, r *rpc.Registration) (directives
 // pingTimeout is how long to wait for a ping response from an existing agent with the same node ID.
 const pingTimeout = 3 * time.Second
 
-// checkIdentity rejects a node whose ID is already in use by another running agent. A copy at another address never
-// gets this far (see package generation). One that has the original's address looks like a restart, and a thief doesn't
-// check in.
+// checkIdentity rejects a node whose ID is already in use by another running agent. Package generation stops a copy at
+// another address earlier. But it takes a copy at the original's address for a restart, and an agent with a stolen key
+// can skip the check-in.
 func (s *Service) checkIdentity(ctx context.Context, l *replica.Leadership, known, claimed *api.Node) error {
 	if known == nil || known.Incarnation == claimed.Incarnation {
 		return nil

@@ -31,7 +31,7 @@ func (s *Service) reporter() *sessions.Reporter {
 
 // Sessions implements rpc.Peer.
 func (s *Service) Sessions(ctx context.Context, r *rpc.SessionReport) (*rpc.SessionAnswer, error) {
-	t, err := s.replica.CurrentLeadership()
+	l, err := s.replica.CurrentLeadership()
 	if err != nil {
 		return nil, err
 	}
@@ -43,5 +43,5 @@ func (s *Service) Sessions(ctx context.Context, r *rpc.SessionReport) (*rpc.Sess
 			"%s %.40q cannot report sessions on behalf of server %.40q", from.Role, from.Sender,
 			r.Server)
 	}
-	return s.Directory(t).Report(r, time.Now()), nil
+	return s.Directory(l).Report(r, time.Now()), nil
 }

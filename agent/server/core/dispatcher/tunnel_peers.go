@@ -55,14 +55,17 @@ type peerChanges struct {
 // TrackTunnelPeers keeps the list for TunnelPeers up to date until ctx is done.
 func (s *Service) TrackTunnelPeers(ctx context.Context) error {
 	var pace peerPace
-	for list := (&peerList{}); ; {
+	list := &peerList{}
+	for {
 		nodes := s.replica.Watch(fsm.WatchKey{Table: fsm.TableNodes})
 		members := s.replica.Watch(fsm.WatchKey{Table: fsm.TableTrust})
 		old := list
 		list = old.next(s.replica.Snapshot())
 		s.tunnels.list.Store(list)
 		s.tunnels.stored.Notify()
-		if pace.announce(list.version != old.version, list.urgent || list.epoch != old.epoch) {
+		changed := list.version != old.version
+		urgent := list.urgent || list.epoch != old.epoch
+		if pace.announce(changed, urgent) {
 			s.tunnels.changed.Notify()
 		}
 		signal.Pause(ctx, time.Duration(list.nodes)*peerSpacing)
@@ -84,6 +87,8 @@ type peerPace struct {
 	held   int // those of them since the last announcement
 }
 
+// announce records a list, and reports whether to wake the nodes. For every four lists in a streak, it holds back one
+// more before the next announcement.
 func (p *peerPace) announce(changed, urgent bool) bool {
 	if !changed {
 		urgent = urgent || p.held > 0
@@ -149,8 +154,8 @@ func (l *peerList) next(snapshot *fsm.Snapshot) *peerList {
 	sum := sha256.Sum256(next.encoded)
 	next.version = hex.EncodeToString(sum[:16])
 	if l.version != "" && !bytes.Equal(l.encoded, next.encoded) {
-		next.history = slices.Concat(l.history[max(0, len(l.history)+1-maxPeerVersions):],
-			[]peerChanges{{l.version, changes}})
+		dropped := max(0, len(l.history)+1-maxPeerVersions)
+		next.history = slices.Concat(l.history[dropped:], []peerChanges{{l.version, changes}})
 	}
 	return next
 }

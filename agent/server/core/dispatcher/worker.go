@@ -24,11 +24,11 @@ func (s *Service) SessionServer(nodeID string) (serverID string, ok bool) {
 	if _, here := s.NodeTransport(nodeID); here {
 		return s.replica.ID(), true
 	}
-	n, t := s.replica.Snapshot().Node(nodeID), s.replica.Leadership()
-	if n == nil || t == nil {
+	n, l := s.replica.Snapshot().Node(nodeID), s.replica.Leadership()
+	if n == nil || l == nil {
 		return "", false
 	}
-	holder := s.Directory(t).ServerOf(nodeID, n.Incarnation, time.Now())
+	holder := s.Directory(l).ServerOf(nodeID, n.Incarnation, time.Now())
 	return holder, holder != "" && holder != s.replica.ID()
 }
 

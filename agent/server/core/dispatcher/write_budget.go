@@ -37,7 +37,7 @@ func (b *writeBudgets) spend(ctx context.Context, node string, bytes int) error 
 	return nil
 }
 
-// forget drops a node's budget, unless the node would gain from reconnecting.
+// forget drops a node's budget if it is full. Otherwise, a node could refill its budget by reconnecting.
 func (b *writeBudgets) forget(node string) {
 	if budget, ok := b.byNode.Load(node); ok && budget.(*rate.Limiter).Tokens() >= nodeWriteBurst {
 		b.byNode.Delete(node)

@@ -40,7 +40,7 @@ func (s *Service) Settings(snapshot *fsm.Snapshot) *api.Settings {
 		if err != nil || text == "" || key == nil {
 			return ""
 		}
-		value, _ := key.Open(settingLabel+place, ciphertext) // Its user reports that it is missing.
+		value, _ := key.Open(settingLabel+place, ciphertext) // Whoever needs the credential reports that it is empty.
 		return api.Credential(value)
 	})
 	s.cachedSettings.Store(&openedSettings{key: key, sealed: sealed, opened: opened})

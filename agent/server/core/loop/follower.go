@@ -74,7 +74,9 @@ func (f *Follower[T]) Run(ctx context.Context) error {
 		g := f.refresh()
 		if !g.held {
 			err := f.Work(g.ctx, g.value)
-			if f.refresh() == g && err != nil { // Outdated work may have run into the new settings.
+			// Ignore the error of outdated work, because the new settings may have caused it.
+			isCurrent := f.refresh() == g
+			if isCurrent && err != nil {
 				return err
 			}
 		}

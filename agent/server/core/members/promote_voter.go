@@ -119,7 +119,8 @@ func readdress(config []raft.Server, id, address string) *Change {
 	return &Change{Server: moved, Reason: "address changed"}
 }
 
-// NoAddress stands in the Raft configuration for the address of a server that has lost its own to another server.
+// NoAddress returns a placeholder for the Raft configuration. A server gets it when another server has taken its
+// address.
 func NoAddress(id raft.ServerID) raft.ServerAddress {
 	return raft.ServerAddress(fmt.Sprintf("unknown-%.8s", id))
 }

@@ -69,8 +69,8 @@ func (s *Service) bootstrap(peers []api.Member) error {
 func (s *Service) AdvertiseClusterID(ctx context.Context) error {
 	last := "nothing yet"
 	for {
-		entries, jobs := s.replica.Watch(fsm.WatchKey{Table: fsm.TableAny}),
-			s.replica.Watch(fsm.WatchKey{Table: fsm.TableJobs})
+		entries := s.replica.Watch(fsm.WatchKey{Table: fsm.TableAny})
+		jobs := s.replica.Watch(fsm.WatchKey{Table: fsm.TableJobs})
 		id := s.replica.Snapshot().ClusterID()
 		hasState := id != "" || s.replica.Raft().HadState
 		if hasState && id != last {

@@ -31,7 +31,7 @@ func (s *Service) locate(ctx context.Context, id, known string) (*identity.Conn,
 			if !signal.Wait(ctx, failed, time.Now().Add(headStart)) {
 				return
 			}
-			// TLS succeeds through a relay too, which could then stall the traffic.
+			// A TLS handshake is not enough. It also succeeds through a relay, which could then stall the traffic.
 			if _, err := s.Greet(ctx, id, other); err != nil {
 				return
 			}

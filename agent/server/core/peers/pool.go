@@ -87,7 +87,8 @@ func (p *pool) get(ctx context.Context, id string) (*session.Session, error) {
 	}
 }
 
-// open makes an attempt. It belongs to no request, because those that share it have different deadlines.
+// open dials for an attempt. It uses no request's context, because the requests that share the attempt have different
+// deadlines.
 func (p *pool) open(id string, a *attempt) {
 	dial, cancel := context.WithTimeout(p.ctx, dialTimeout)
 	defer cancel()

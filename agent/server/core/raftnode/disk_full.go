@@ -48,7 +48,7 @@ func newDiskSpace(dir string, logger hclog.Logger) *diskSpace {
 }
 
 // reserve sets room aside behind the end of raft.db, so that the cluster keeps a leader when its disks are full. The
-// commands that free space need one. It must only be called by the goroutine that appends to the log.
+// commands that free space need a leader. It must only be called by the goroutine that appends to the log.
 func (d *diskSpace) reserve() {
 	f, err := os.OpenFile(filepath.Join(d.lasting, raftFile), os.O_WRONLY, 0)
 	if err != nil {
@@ -60,7 +60,7 @@ func (d *diskSpace) reserve() {
 		return
 	}
 	_, total, _ := d.free()
-	// If the disk is full, the rest of the reserve has to do, and the next write tries again.
+	// If the disk is full, the existing reserve must be enough for now, and the next write tries again.
 	err = diskspace.Reserve(f, info.Size()+min(logReserve, int64(total/16)))
 	if !isFull(err) {
 		d.reservedAt = info.Size()

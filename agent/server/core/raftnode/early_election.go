@@ -73,7 +73,8 @@ func (n *Node) takeOver(ctx context.Context) (term uint64) {
 		return 0
 	}
 	n.logger.Info("the leader's process has exited", "leader", leader, "address", address)
-	// Raft handles no requests during a replay. A campaign would wait behind another server's, and depose the winner.
+	// Raft handles no requests during a replay. This server's campaign would be queued behind another server's, and
+	// would then depose the winner.
 	for n.isReplaying() && signal.Pause(ctx, dialPause) {
 	}
 	if !signal.Pause(ctx, time.Duration(max(rank, ahead))*campaignSpacing) {
@@ -91,12 +92,13 @@ func (n *Node) takeOver(ctx context.Context) (term uint64) {
 	return term
 }
 
-// watchLeaderSilence makes Raft notice a silent leader as soon as the heartbeat timeout is over. Raft only looks at
-// random times, so it would take up to three timeouts, and up to two when all servers start. The campaign begins with a
-// pre-vote, which can't depose a leader that the others still hear.
+// watchLeaderSilence makes Raft notice a silent leader as soon as the heartbeat timeout is over. Raft only checks at
+// random times. On its own, it takes up to three timeouts, or up to two when all servers start. The campaign begins
+// with a pre-vote, which can't depose a leader that the others still hear.
 func (n *Node) watchLeaderSilence(ctx context.Context) error {
 	timeout := n.config.HeartbeatTimeout
-	for wait := time.Duration(0); signal.Pause(ctx, wait); {
+	var wait time.Duration
+	for signal.Pause(ctx, wait) {
 		wait = timeout - time.Since(n.LastContact())
 		if wait > 0 {
 			continue
@@ -120,9 +122,9 @@ func (n *Node) watchLeaderSilence(ctx context.Context) error {
 	return nil
 }
 
-// forgetLeader is for a candidate that has got a leader from a late message. Raft never times that one out, and refuses
-// all pre-votes because of it. A request to campaign clears it. That must not wait while Raft is busy: the server may
-// be a follower by then, and would depose its leader.
+// forgetLeader clears the leader that a candidate has learned from a late message. Raft never times that leader out,
+// and refuses all pre-votes because of it. A request to campaign clears it. If Raft is busy, the request is dropped: by
+// the time Raft read it, the server could be a follower, and would depose its leader.
 func (n *Node) forgetLeader() {
 	select {
 	case n.transport.rpcs <- n.campaignRequest():
@@ -182,7 +184,8 @@ func (n *Node) refusesConnections(ctx context.Context, address raft.ServerAddres
 		switch {
 		case err == nil:
 			conn.Close() // the dial was only a probe
-			// To the other server, that is a lost connection. Two that take each other for the leader must not spin.
+			// The other server sees a lost connection, and may probe in turn. Pause, so that two servers that take each
+			// other for the leader don't spin.
 			signal.Pause(ctx, dialPause)
 			return false
 		case errors.Is(err, syscall.ECONNREFUSED):

@@ -20,10 +20,11 @@ func (n *Node) Barrier(timeout time.Duration) raft.Future {
 // VerifyLeader is like Raft's, but ends as Apply does.
 func (n *Node) VerifyLeader() raft.Future { return endOn(n.closed, n.Raft.VerifyLeader()) }
 
-// endOn is needed because Raft never answers what is in its queues when it shuts down. Its futures have an exported
-// field for this, but their types are private. Waiting in another goroutine would only leak that one instead.
+// endOn makes a future fail once closed is closed. Raft never answers what is in its queues when it shuts down. Its
+// futures have an exported field for this, but their types are private, so endOn sets the field by reflection. Waiting
+// in another goroutine would only leak that goroutine.
 func endOn[F raft.Future](closed chan struct{}, future F) F {
-	if v := reflect.ValueOf(future); v.Kind() == reflect.Pointer { // The others have already failed.
+	if v := reflect.ValueOf(future); v.Kind() == reflect.Pointer { // Any other future has already failed.
 		v.Elem().FieldByName("ShutdownCh").Set(reflect.ValueOf(closed))
 	}
 	return future

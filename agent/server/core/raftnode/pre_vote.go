@@ -20,6 +20,7 @@ type preVotes struct {
 	latest    sync.Map                    // the request of the current campaign, by server ID
 }
 
+// wanted reports whether this server is still a candidate, and args is the request of its current campaign.
 func (p *preVotes) wanted(id raft.ServerID, args *raft.RequestPreVoteRequest) bool {
 	candidate := p.candidate.Load()
 	latest, _ := p.latest.Load(id)

@@ -47,8 +47,9 @@ func (s *store) recover(logger hclog.Logger) (api.RaftPeer, error) {
 		if err := s.marker.write(s.dir); err != nil {
 			return api.RaftPeer{}, err
 		}
-		if err := raft.RecoverCluster(config(), newAdapter(fsm.New(), discard, nil), s.bolt, s.bolt, s.snaps, transport,
-			alone); err != nil {
+		err := raft.RecoverCluster(config(), newAdapter(fsm.New(), discard, nil), s.bolt, s.bolt, s.snaps, transport,
+			alone)
+		if err != nil {
 			return api.RaftPeer{}, fmt.Errorf("failed to recover %s: %w", s.dir, err)
 		}
 		return api.RaftPeer{ID: string(server.ID), Address: string(server.Address), Voter: true}, nil

@@ -44,7 +44,7 @@ type streamConn struct {
 	deadline time.Time // only for the goroutine that has taken the connection from Raft's pool
 }
 
-// writeStep is how much a follower must take within transportTimeout.
+// writeStep is how many bytes a follower must accept within transportTimeout.
 const writeStep = 32 << 10
 
 func (c *streamConn) SetDeadline(t time.Time) error {
@@ -52,7 +52,8 @@ func (c *streamConn) SetDeadline(t time.Time) error {
 	return c.Conn.SetDeadline(t)
 }
 
-// Write moves the deadline while bytes flow. Raft's own is for a whole batch, which it would send again forever.
+// Write extends the deadline while bytes flow. Raft sets one deadline for a whole batch. On a slow link, the batch
+// would time out and be sent again forever.
 func (c *streamConn) Write(p []byte) (written int, _ error) {
 	for step := range slices.Chunk(p, writeStep) {
 		n, err := c.Conn.Write(step)

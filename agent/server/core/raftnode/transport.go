@@ -105,9 +105,9 @@ func (t *guardedTransport) RequestVote(id raft.ServerID, address raft.ServerAddr
 	return retryStale(func() error { return t.NetworkTransport.RequestVote(id, targetOf(id, address), args, resp) })
 }
 
-// retryStale repeats a request until it gets a connection that is still open. Followers don't talk to each other, so
-// their idle connections may be from before the other's restart. Raft only asks for a vote once in an election, and a
-// follower that misses a new leader's first entries starts another.
+// retryStale repeats a request until it gets a connection that is still open. Followers don't talk to each other, so an
+// idle connection may be older than the other server's last restart. A lost request is costly. Raft only asks for a
+// vote once in an election, and a follower that misses a new leader's first entries starts another election.
 func retryStale(request func() error) (err error) {
 	for range transportPool + 1 {
 		err = request()

@@ -130,7 +130,7 @@ func (w *watchedStore) StoreLogs(logs []*raft.Log) error {
 // DeleteRange deletes old entries in batches so that appends can proceed in between. A range at the tail of the log is
 // deleted atomically to avoid leaving a gap.
 func (w *watchedStore) DeleteRange(first, last uint64) error {
-	w.stalls.setNoRoom(false) // This frees room, and it follows a snapshot that has taken the place of the entries.
+	w.stalls.setNoRoom(false) // A snapshot has replaced these entries, and deleting them frees room.
 	end, err := w.LastIndex()
 	if err != nil {
 		return err

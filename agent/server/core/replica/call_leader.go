@@ -11,11 +11,12 @@ import (
 )
 
 const (
-	// ElectionTime is how long it takes to replace a silent leader on a bad day.
+	// ElectionTime is a high estimate of how long it takes to replace a silent leader.
 	ElectionTime = 5 * time.Second
 	// LeaderWait is how long a request waits for a leader. A new one also has to catch up with the log.
 	LeaderWait = ElectionTime + 3*time.Second
-	// AnswerGrace is how long a replaced leader gets to answer a call. Only it can tell that nothing was written.
+	// AnswerGrace is how long a replaced leader gets to answer a call. Only that server can confirm that nothing was
+	// written.
 	AnswerGrace = time.Second
 )
 

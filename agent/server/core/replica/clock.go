@@ -26,5 +26,5 @@ func (c *clock) Time() time.Time {
 // Now returns Time in Unix nanoseconds.
 func (c *clock) Now() int64 { return c.Time().UnixNano() }
 
-// SetTime records that the cluster's time was to when time.Now returned at.
+// SetTime sets the cluster's time. at is a result of time.Now, and to is the cluster's time at that moment.
 func (c *clock) SetTime(to, at time.Time) { c.setting.Store(&clockSetting{to.Round(0), at}) }

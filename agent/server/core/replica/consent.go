@@ -47,7 +47,9 @@ func (r *Replica) Apply(body fsm.Body, o Origin) (fsm.Result, error) {
 		if !errors.Is(err, fsm.ErrStaleVerdict) {
 			return result, err
 		}
-		// One entry about data makes all verdicts behind it stale. Most of those hold at the second attempt.
+		// An entry about data makes all verdicts that are queued behind it stale. Most commands succeed at the second
+		// attempt. So a command only holds up the other writers if it is about data itself, or has been overtaken
+		// twice.
 		alone = c.Verdict.Data || overtaken
 		overtaken = true
 	}
@@ -75,7 +77,7 @@ func (r *Replica) judge(c *fsm.Command, p *api.Permissions, clearance fsm.Cleara
 }
 
 // checkLockOut sends a write back to be authorized again if a namespace has got host access in the meantime. Call it
-// after the verdict: host access that comes later makes that stale.
+// after the verdict is made. If a namespace gets host access even later, the verdict becomes stale.
 func (r *Replica) checkLockOut(p *api.Permissions) error {
 	if p == nil {
 		return nil

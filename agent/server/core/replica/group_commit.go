@@ -52,7 +52,7 @@ func (g *groupCommit) add(data []byte) func() raft.ApplyFuture {
 	}
 }
 
-// flush sends the held entries, and holds those of the next d.
+// flush sends the held entries. It then holds back new entries for the duration d.
 func (g *groupCommit) flush(d time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -68,7 +68,8 @@ func (g *groupCommit) send() {
 	for _, e := range g.held {
 		e.future = g.apply(e.data, max(time.Until(deadline), time.Millisecond))
 	}
-	for _, e := range g.held { // Waking the writers earlier would give Raft time to start with half of the group.
+	// Only wake the writers now. Waking them earlier would give Raft time to start with half of the group.
+	for _, e := range g.held {
 		close(e.sent)
 	}
 	g.held, g.bytes = nil, 0

@@ -86,7 +86,7 @@ func (r *Replica) WatchLeader(ctx context.Context) error {
 		if stalled { // This server can neither lead nor follow, so callers must go elsewhere.
 			addr, id = "", ""
 			if l := r.Leadership(); l != nil {
-				l.Restart() // The next one begins with a write, so it waits for the disk.
+				l.Restart() // The next leadership begins with a write, so it waits for the disk.
 			}
 		}
 		r.leader.set(string(id), string(addr))

@@ -79,9 +79,11 @@ func (p *proposer) begin(c *fsm.Command) Proposal {
 	return p.enqueue(c)
 }
 
+// allTurns is the size of the turns semaphore. A writer that takes all of them is alone.
 const allTurns = math.MaxInt32
 
-// takeTurn waits until the caller may enqueue an entry, beside other writers or alone. Those get their turns in order.
+// takeTurn waits until the caller may enqueue an entry, beside other writers or alone. Writers get their turns in the
+// order of their calls.
 func (p *proposer) takeTurn(alone bool) (end func()) {
 	n := int64(1)
 	if alone {
@@ -100,7 +102,7 @@ func (p *proposer) awaitApplied() error {
 	return nil
 }
 
-// enqueue needs a turn.
+// enqueue passes a command to Raft. The caller must have a turn; see takeTurn.
 func (p *proposer) enqueue(c *fsm.Command) Proposal {
 	if c.Audit != nil {
 		if !p.requests.TryRLock() {

@@ -38,14 +38,14 @@ type keysFunc = func(*fsm.Snapshot) ([]fsm.WatchKey, error)
 
 func (r *Replica) read(ctx context.Context, q api.Query, keys keysFunc,
 	get func(*fsm.Snapshot) error) (meta api.ReadMeta, err error) {
-	var t *Leadership
-	lost := (<-chan struct{})(nil)
+	var l *Leadership
+	var lost <-chan struct{}
 	if !q.Stale {
-		t, err = r.CurrentLeadership()
+		l, err = r.CurrentLeadership()
 		if err != nil {
 			return meta, err
 		}
-		lost = t.ctx.Done()
+		lost = l.ctx.Done()
 	}
 	meta.Stale = q.Stale
 	meta.Index, err = r.awaitChange(ctx, q, lost, keys)
@@ -63,7 +63,7 @@ func (r *Replica) read(ctx context.Context, q api.Query, keys keysFunc,
 		return meta, err
 	}
 	if !q.Stale {
-		if err := r.VerifyLeadership(ctx, t); err != nil {
+		if err := r.VerifyLeadership(ctx, l); err != nil {
 			return meta, err
 		}
 	}

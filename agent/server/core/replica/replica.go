@@ -195,7 +195,8 @@ func (r *Replica) removed() bool {
 func (r *Replica) FindServer(nameOrID string) (string, error) {
 	var found []string
 	for _, peer := range r.node.Servers() {
-		switch id := string(peer.ID); nameOrID {
+		id := string(peer.ID)
+		switch nameOrID {
 		case id:
 			return id, nil
 		case r.ServerName(id):

@@ -12,7 +12,7 @@ type absenceBasis struct {
 	epoch   uint32
 	index   uint64 // of the node table
 	changes uint64 // see Directory.changes
-	silent  int    // servers that don't report. The return of one counts as a change.
+	silent  int    // the number of servers that don't report; if one reports again, changes goes up
 }
 
 // Absent returns the IDs of the nodes that are neither connected nor marked as down. It only looks at all nodes after

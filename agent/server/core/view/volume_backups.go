@@ -42,7 +42,7 @@ func BackupProblems(p *api.Permissions, s *fsm.Snapshot, bindings []api.VolumeBi
 		}
 	}
 	if len(s.Settings().Backups) == 0 {
-		out = nil // They describe stores that are gone.
+		out = nil // The problems so far describe stores that are gone.
 		for _, b := range bindings {
 			if b.Borrowed || !p.Sees(b.Job) {
 				continue

@@ -39,7 +39,8 @@ func CopyProblem(s *fsm.Snapshot, n *api.Node, v *api.NodeVolume) *api.Problem {
 		}
 		return new(wording.SpareCopyProblem(n.Name, v))
 	case v.Emptied:
-		return new(wording.EmptiedProblem(new(s.VolumeData(n.ID, v.Name)), v.Empty))
+		data := s.VolumeData(n.ID, v.Name)
+		return new(wording.EmptiedProblem(&data, v.Empty))
 	}
 	return nil
 }
@@ -57,12 +58,13 @@ func FilterTrash(p *api.Permissions, all []api.TrashedCopy) (seen []api.TrashedC
 }
 
 // StartedEmptyProblems returns a problem for each volume that the caller can see, and whose files have vanished within
-// the last day. Nothing shows when that has been dealt with, so it ends by itself.
+// the last day. Cube can't tell when the user has dealt with that, so the problem simply expires.
 func StartedEmptyProblems(p *api.Permissions, s *fsm.Snapshot, now time.Time) (out []api.Problem) {
 	for n := range s.Nodes() {
 		for i := range n.Volumes {
 			if v := &n.Volumes[i]; now.Sub(v.StartedEmpty).Abs() < 24*time.Hour && SeesVolume(p, v) {
-				out = append(out, wording.StartedEmptyProblem(new(s.VolumeData(n.ID, v.Name)), v.StartedEmpty))
+				data := s.VolumeData(n.ID, v.Name)
+				out = append(out, wording.StartedEmptyProblem(&data, v.StartedEmpty))
 			}
 		}
 	}

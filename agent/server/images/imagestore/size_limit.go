@@ -102,8 +102,9 @@ func (s *Store) roomAfter(e rpc.Eviction) (inStore, inShare bool) {
 		}
 	}
 	capacity, err := s.capacity()
-	return err == nil && used+needed <= capacity,
-		share.Hard(capacity).UnlessSingleTeam(api.RootNamespace(e.Push.Namespace))(own, used, needed)
+	fits := share.Hard(capacity).UnlessSingleTeam(api.RootNamespace(e.Push.Namespace))
+	inStore = err == nil && used+needed <= capacity
+	return inStore, fits(own, used, needed)
 }
 
 // usedBy returns the charges of a namespace. The caller must hold s.mu.

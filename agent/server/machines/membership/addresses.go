@@ -18,7 +18,8 @@ import (
 // JoinTime is how long an accepted machine may take to become a server or a node before that is reported.
 const JoinTime = 20 * time.Second
 
-// externalAddress returns this server's host:port for other networks. That is its own if it has no other.
+// externalAddress returns this server's host:port for other networks. Without an external address, it returns the
+// advertised one.
 func (s *Service) externalAddress() string {
 	return address.WithHost(s.replica.Address(), s.replica.Addresses().External())
 }
@@ -40,9 +41,9 @@ func (s *Service) learnAddress(a *model.Applicant) {
 	if relayed || !s.replica.Addresses().Learns() {
 		return
 	}
-	_, _, led := s.replica.LeaderInfo()
-	if led && s.replica.Addresses().External() != "" &&
-		slices.Contains(s.replica.ServerAddresses(), s.externalAddress()) {
+	_, _, hasLeader := s.replica.LeaderInfo()
+	hasExternal := s.replica.Addresses().External() != ""
+	if hasLeader && hasExternal && slices.Contains(s.replica.ServerAddresses(), s.externalAddress()) {
 		return // The other servers use the current address.
 	}
 	for n := range s.replica.Snapshot().Nodes() {
@@ -53,8 +54,9 @@ func (s *Service) learnAddress(a *model.Applicant) {
 	s.replica.Addresses().ReachedAt(address.Of(a.Dialed))
 }
 
-// raftAddress returns the address that the leader should give itself. Nobody verifies it, so the external address must
-// have been reached, and be of use to another server.
+// raftAddress returns the address that the leader should give itself. No other server verifies that address. So the
+// leader only switches to its external address if it has been reached there, and some server already uses a public
+// address.
 func (s *Service) raftAddress() string {
 	external, config := cmp.Or(s.formerAddress(), s.externalAddress()), s.replica.Servers()
 	holder := slices.IndexFunc(config, func(c raft.Server) bool { return string(c.Address) == external })
@@ -76,12 +78,11 @@ func isPublic(hostPort string) bool { return address.IsPublic(address.Of(hostPor
 // joinAddress returns the gossip address for new machines. A cluster that has formed on a private network stays there.
 func (s *Service) joinAddress() string {
 	self, _ := s.roster.Server(s.replica.ID())
-	private := s.replica.Addresses().External() == "" &&
-		slices.ContainsFunc(s.cfg.Gossip.Members(), func(m api.Member) bool {
-			host := address.Of(m.GossipAddr)
-			return host != address.Of(self.GossipAddr) && address.IsPrivate(host) && m.ExternalAddress == ""
-		})
-	if private {
+	isPrivatePeer := func(m api.Member) bool {
+		host := address.Of(m.GossipAddr)
+		return host != address.Of(self.GossipAddr) && address.IsPrivate(host) && m.ExternalAddress == ""
+	}
+	if s.replica.Addresses().External() == "" && slices.ContainsFunc(s.cfg.Gossip.Members(), isPrivatePeer) {
 		return self.GossipAddr
 	}
 	return address.WithHost(self.GossipAddr, s.replica.Addresses().Public())

@@ -21,7 +21,8 @@ import (
 const (
 	// copyRetention is how long a copy stays a problem after its last query. It sends one every ten seconds.
 	copyRetention = 40 * time.Second
-	// saveInterval is how much of the table a power cut can cost. That only matters if it hits all servers.
+	// saveInterval is how often the table of generations is saved. A power cut loses the later changes, which only
+	// matters if it hits all servers.
 	saveInterval = 30 * time.Second
 )
 
@@ -62,7 +63,7 @@ func (w *waitingCopies) list(now time.Time) map[string]waitingCopy {
 func (s *Service) answerQuery(p identity.Peer, q generation.Query) generation.Answer {
 	key := generation.KeyOf(p)
 	answer := s.cfg.Generations.Judge(key, q.Claim)
-	_, _, led := s.replica.LeaderInfo()
+	_, _, hasLeader := s.replica.LeaderInfo()
 	if key == generation.KeyOf(s.credentials.Self()) {
 		answer.Status = generation.Copy
 		answer.Known.Address = address.Of(s.replica.Address())
@@ -71,7 +72,7 @@ func (s *Service) answerQuery(p identity.Peer, q generation.Query) generation.An
 		claimsNewAddress := !q.Waiting && answer.Known.Address != q.Claim.Address
 		if claimsNewAddress && s.probeSessions(p) {
 			answer.Status = generation.Undecided
-		} else if !led {
+		} else if !hasLeader {
 			answer.Status = generation.Leaderless
 		}
 	}
@@ -81,7 +82,8 @@ func (s *Service) answerQuery(p identity.Peer, q generation.Query) generation.An
 	return answer
 }
 
-// probeSessions reports whether the member has sessions with this server. Those that lead nowhere then end soon.
+// probeSessions reports whether the member has sessions with this server. It also pings them, so that dead sessions end
+// soon.
 func (s *Service) probeSessions(p identity.Peer) (found bool) {
 	if s.memberConns.count(p.ID) == 0 {
 		return false

@@ -15,8 +15,8 @@ import (
 // diskInterval is how often the leader looks at its disk, and how long another server has to describe its own.
 const diskInterval = 5 * time.Second
 
-// leaveFullDisk hands the leadership to a server that has room, if this one has none. The Raft log could go on in its
-// reserve, but images and backups pass through the leader's disk too. It returns when ctx is done.
+// leaveFullDisk hands the leadership to a server that has room, if this one has none. The Raft log could continue in
+// its reserved space, but images and backups pass through the leader's disk too. It returns when ctx is done.
 func (s *Service) leaveFullDisk(ctx context.Context) error {
 	for signal.Pause(ctx, diskInterval) {
 		if s.replica.LowDisk().Level != api.DiskFull {

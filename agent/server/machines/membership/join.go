@@ -36,8 +36,11 @@ func (s *Service) serveJoin(ctx context.Context, conn *identity.Conn) {
 	member, _ := s.memberWithKey(a.Role, a.ID, a.PublicKey)
 	answer, err := s.join(ctx, a)
 	if err != nil {
-		if api.CodeOf(err) == api.CodeForbidden && s.joinFailures.Add(a.Address, time.Now()) > identity.FreeFailures {
-			signal.Pause(ctx, identity.FailureDelay)
+		if api.CodeOf(err) == api.CodeForbidden {
+			failures := s.joinFailures.Add(a.Address, time.Now())
+			if failures > identity.FreeFailures {
+				signal.Pause(ctx, identity.FailureDelay)
+			}
 		}
 		s.noteRefusal("join", conn.RemoteAddr(), err)
 		answer = &model.JoinAnswer{Error: errorForStranger(err)}

@@ -129,7 +129,7 @@ func (s *Service) WatchRemoval(ctx context.Context) error {
 			}
 			continue
 		}
-		// This outlasts an election, and lets the response to the removal pass through this server.
+		// The pause outlasts an election, and lets the response to the removal pass through this server.
 		if !signal.Pause(ctx, leaveTimeout) {
 			return nil
 		}

@@ -57,9 +57,13 @@ func (r renewal) needsCertificate(k *keyring.Keys, now time.Time) bool {
 	if len(k.Gossip) == 1 || !bytes.Equal(r.keys.Trust.Root, k.Trust.Root) {
 		return true
 	}
-	return slices.ContainsFunc(r.keys.Gossip, func(old []byte) bool {
-		return !slices.ContainsFunc(k.Gossip, func(key []byte) bool { return bytes.Equal(key, old) })
-	})
+	for _, old := range r.keys.Gossip {
+		kept := slices.ContainsFunc(k.Gossip, func(key []byte) bool { return bytes.Equal(key, old) })
+		if !kept {
+			return true
+		}
+	}
+	return false
 }
 
 // certificateSigner serializes renewals. After a rotation, all nodes need new certificates at once, and signing them in

@@ -135,8 +135,8 @@ func (s *Service) CheckHello(h session.Hello) error {
 	}
 	switch h.Role {
 	case api.RoleServer:
-		if !slices.Contains([]string{"", s.replica.Address(), s.externalAddress(), s.formerAddress()},
-			h.TargetAddress) {
+		accepted := []string{"", s.replica.Address(), s.externalAddress(), s.formerAddress()}
+		if !slices.Contains(accepted, h.TargetAddress) {
 			return api.Errorf(api.CodeConflict, "address mismatch: this server advertises %s, not %s",
 				s.replica.Address(), h.TargetAddress)
 		}

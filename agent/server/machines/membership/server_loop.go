@@ -23,7 +23,8 @@ import (
 // is an earlier change that hasn't been committed yet.
 const configurationRetry = time.Second
 
-// externalRetry is how long a server that works at its private address stays there if its external one doesn't answer.
+// externalRetry is how long the leader waits before it tries a server's external address again. Meanwhile, the server
+// keeps its private address.
 const externalRetry = time.Minute
 
 // serverLoop adds new servers to the Raft configuration and promotes them to voters once they are stable.
@@ -191,7 +192,8 @@ func (m *serverLoop) verifiedAddress(s members.MemberState) string {
 	if isPublic(current) && slices.ContainsFunc(candidates, func(a string) bool { return !isPublic(a) }) {
 		candidates = slices.Insert(candidates, 0, current)
 	}
-	for _, s.RPCAddr = range candidates {
+	for _, candidate := range candidates {
+		s.RPCAddr = candidate
 		err := m.Greet(s)
 		if err == nil {
 			return s.RPCAddr

@@ -18,10 +18,14 @@ func (s *Service) TrustStatus(ctx context.Context, q api.Query) (*api.TrustStatu
 		Keys: replica.StaticKeys(fsm.WatchKey{Table: fsm.TableTrust}),
 		Get: func(snapshot *fsm.Snapshot) (*api.TrustStatus, error) {
 			status, err := s.trustStatus(snapshot)
-			if err == nil && authorizeAdmission(ctx, api.RoleClient) != nil {
+			if err != nil {
+				return nil, err
+			}
+			mayAdmit := authorizeAdmission(ctx, api.RoleClient) == nil
+			if !mayAdmit {
 				status.Invitations = nil
 			}
-			return status, err
+			return status, nil
 		},
 	})
 }
@@ -31,10 +35,13 @@ func (s *Service) trustStatus(snapshot *fsm.Snapshot) (*api.TrustStatus, error) 
 	if err != nil {
 		return nil, err
 	}
+	rootPEM := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: k.Trust.Root})
 	out := &api.TrustStatus{
-		RootPin: k.Root.Pin(), RootCreated: k.Trust.RootCreated,
-		RootCertificate:  string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: k.Trust.Root})),
-		GossipKeyChanged: k.Trust.Gossip.Changed, GossipRotating: len(k.Gossip) > 1,
+		RootPin:          k.Root.Pin(),
+		RootCreated:      k.Trust.RootCreated,
+		RootCertificate:  string(rootPEM),
+		GossipKeyChanged: k.Trust.Gossip.Changed,
+		GossipRotating:   len(k.Gossip) > 1,
 	}
 	for m := range snapshot.MemberKeys() {
 		if m.Revoked {
@@ -64,7 +71,10 @@ func (s *Service) online(m *api.MemberKey) bool {
 		return member.Status == api.MemberAlive
 	}
 	l := s.replica.Leadership()
-	return l != nil && s.dispatcher.Directory(l).Contact(m.ID, time.Now()).Connected
+	if l == nil {
+		return false
+	}
+	return s.dispatcher.Directory(l).Contact(m.ID, time.Now()).Connected
 }
 
 // RotateRoot implements api.Admissions. A rotation is a single log entry, so a leader failure can't leave it half done.

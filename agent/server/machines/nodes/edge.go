@@ -29,7 +29,9 @@ func (s *Service) SetEdgePermission(ctx context.Context, id string, r api.EdgePe
 	if err != nil || r.Mode == "" {
 		return v, err
 	}
-	for state := s.replica.LoopState("edge"); ; { // The node reports its ports when it registers again.
+	// Wait until the node has registered again, because it reports its ports then.
+	state := s.replica.LoopState("edge")
+	for {
 		changed := state.Watch(fsm.TableNodes)
 		snapshot := s.replica.Snapshot()
 		if n := snapshot.Node(v.ID); n != nil && edgeMode(n) == r.Mode {

@@ -48,12 +48,13 @@ func (s *Service) nodeView(snapshot *fsm.Snapshot, n *api.Node) *api.NodeView {
 	if len(n.Volumes) > 0 {
 		v.VolumeUse = snapshot.NodeVolumes(n.ID)
 	}
-	t := s.replica.Leadership()
-	if t != nil {
-		c := s.dispatcher.Directory(t).Contact(n.ID, time.Now())
-		v.Load, v.LastContact, v.Connected = s.dispatcher.Directory(t).Load(n.ID), c.LastSeen, c.Connected
+	l := s.replica.Leadership()
+	if l != nil {
+		c := s.dispatcher.Directory(l).Contact(n.ID, time.Now())
+		v.Load = s.dispatcher.Directory(l).Load(n.ID)
+		v.LastContact, v.Connected = c.LastSeen, c.Connected
 	}
-	v.Problems = wording.NodeProblems(n, t != nil && !v.Connected)
+	v.Problems = wording.NodeProblems(n, l != nil && !v.Connected)
 	return v
 }
 

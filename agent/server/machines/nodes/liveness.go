@@ -20,7 +20,7 @@ const livenessInterval = 250 * time.Millisecond
 // pausedAfter is how late a pass must be to show that the leader itself was paused.
 const pausedAfter = 3 * time.Second
 
-// unheardLimit is how long a leader goes on once the reports of all other voters have timed out.
+// unheardLimit is how long a leader waits before it steps down, once the reports of all other voters have timed out.
 const unheardLimit = 15 * time.Second
 
 // Liveness marks unreachable nodes as down, and engines that stay down as lost.
@@ -127,8 +127,8 @@ func (l *Liveness) pass(now time.Time) (loop.Wakeup, error) {
 }
 
 // stepDownIfUnreachable reports whether no other voter gets through to this leader, and steps down if that lasts. Raft
-// doesn't notice a closed port or a lost address, because the leader opens its connections. But the silence of the
-// nodes then says nothing about them.
+// doesn't notice a closed port or a lost address, because the leader opens its connections. Nodes can't reach such a
+// leader either, so their silence doesn't mean that they are down.
 func (l *Liveness) stepDownIfUnreachable(now time.Time) bool {
 	voters := l.OtherVoters()
 	if len(voters) == 0 || slices.ContainsFunc(voters, func(id string) bool { return l.Directory.Reporting(id, now) }) {

@@ -35,7 +35,8 @@ func (a *attempt) recordFailure(err error) error {
 		p.Problem, p.NextAttempt = wait.why, wait.until
 	case a.observed.outage != nil:
 		p.Problem = reason.AuthorityDown.New(a.observed.outage)
-		p.NextAttempt = now.Add(min(max(now.Sub(p.Since)/2, time.Second), maxOutageDelay))
+		delay := max(now.Sub(p.Since)/2, time.Second)
+		p.NextAttempt = now.Add(min(delay, maxOutageDelay))
 	case a.observed.limited && a.observed.retryAfter > 0:
 		p.Problem = reason.RateLimited.New(detailOf(err))
 		p.NextAttempt = p.RetryAfter

@@ -17,7 +17,8 @@ import (
 	"cube/internal/protocol/seal"
 )
 
-// access is what it takes to use a CA. It is zero for the default CA, and if no certificates are ordered.
+// access holds the settings that are needed to reach a CA and register with it. It is zero for the default CA, and if
+// no certificates are ordered.
 type access struct {
 	directory string
 	roots     api.RootCertificates

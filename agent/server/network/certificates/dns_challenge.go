@@ -125,7 +125,8 @@ func (a *attempt) abandonRecord(err error) {
 
 // cleanUp deletes the host's record, or schedules another try. It only returns an error if it can't save the outcome.
 func (a *attempt) cleanUp(ctx context.Context) error {
-	err, r := a.deleteRecord(ctx), &a.row.Record
+	err := a.deleteRecord(ctx)
+	r := &a.row.Record
 	switch {
 	case ctx.Err() != nil:
 		return nil

@@ -26,9 +26,10 @@ func (a *Authority) Ineligible(snapshot *fsm.Snapshot, h fsm.TLSHost) api.Reason
 
 // ineligibleName is like Ineligible, but assumes that the cluster can prove its control of the host.
 func (a *Authority) ineligibleName(host string) api.Reason {
-	_, notIP := netip.ParseAddr(host)
+	_, err := netip.ParseAddr(host)
+	isIP := err == nil
 	switch {
-	case notIP == nil, dnszone.InDomain(host, "localhost"):
+	case isIP, dnszone.InDomain(host, "localhost"):
 		return reason.HostNotPublic.New()
 	case a.Dev:
 		return reason.ACMEDev.New()

@@ -72,7 +72,8 @@ func (a *attempt) checkHost(ctx context.Context) error {
 // checkLater postpones the order. Checks are frequent at first, when the user is probably fixing the problem.
 func (a *attempt) checkLater(why api.Reason) error {
 	now := a.now()
-	return &postponed{why, now.Add(min(max(now.Sub(a.row.Progress.Since)/10, 5*time.Second), 5*time.Minute))}
+	delay := max(now.Sub(a.row.Progress.Since)/10, 5*time.Second)
+	return &postponed{why, now.Add(min(delay, 5*time.Minute))}
 }
 
 func addressOf(n *api.Node) netip.Addr {
@@ -159,8 +160,8 @@ func explainStatus(address netip.Addr, status int) api.Reason {
 	const invalidOriginCertificate = 526 // Cloudflare's
 	switch {
 	case status == 0, !address.IsGlobalUnicast(), address.IsPrivate(),
-		netip.MustParsePrefix("100.64.0.0/10").Contains(address),
-		netip.MustParsePrefix("198.18.0.0/15").Contains(address):
+		netip.MustParsePrefix("100.64.0.0/10").Contains(address), // carrier-grade NAT (RFC 6598)
+		netip.MustParsePrefix("198.18.0.0/15").Contains(address): // benchmarking (RFC 2544)
 		return ""
 	case status == invalidOriginCertificate:
 		return reason.ProxyRejectsEdge.New(address)

@@ -54,12 +54,12 @@ func overOrderLimit(recent []fsm.RecentOrder, namespace api.Root) bool {
 
 func (a *attempt) checkOrderLimit() error {
 	now := a.now()
-	if at := orderAllowedAt(a.loop.account().Orders, a.namespace(), now); at.After(now) &&
-		!scheduledRenewal(&a.row, now) {
+	at := orderAllowedAt(a.loop.account().Orders, a.namespace(), now)
+	if at.After(now) && !scheduledRenewal(&a.row, now) {
 		return &postponed{reason.OrderLimit.New(ordersPerHour), at}
 	}
-	if recent := recentOrders(a.loop.account().Orders, now); len(recent) >= previewOrders &&
-		api.IsPreview(api.NamespaceOf(a.job)) {
+	recent := recentOrders(a.loop.account().Orders, now)
+	if len(recent) >= previewOrders && api.IsPreview(api.NamespaceOf(a.job)) {
 		return &postponed{reason.OrderLimit.New(previewOrders), recent[len(recent)-previewOrders].At.Add(time.Hour)}
 	}
 	if a.row.Current == nil {

@@ -71,7 +71,8 @@ func planRenewal(c *fsm.KeyPair, planned time.Time, info *acme.RenewalInfo, now 
 	if info != nil {
 		r.CheckAt = now.Add(6 * time.Hour)
 		if info.RetryAfter != nil {
-			r.CheckAt = now.Add(min(max(info.RetryAfter.Sub(now), time.Minute), day))
+			wait := max(info.RetryAfter.Sub(now), time.Minute)
+			r.CheckAt = now.Add(min(wait, day))
 		}
 		w := info.SuggestedWindow
 		outsideWindow := planned.Before(w.Start) || planned.After(w.End)
@@ -80,7 +81,8 @@ func planRenewal(c *fsm.KeyPair, planned time.Time, info *acme.RenewalInfo, now 
 		}
 	}
 	if planned.IsZero() { // a CA that always suggests renewing now must not cause a tight loop
-		r.At = latest(r.At, now.Add(min(max(life/500, time.Second), time.Hour)))
+		pause := min(max(life/500, time.Second), time.Hour)
+		r.At = latest(r.At, now.Add(pause))
 	}
 	return r
 }

@@ -60,7 +60,8 @@ type Editor interface {
 type Client struct {
 	Editor
 	MinTTL time.Duration
-	// Settle is how long to wait after a name server has shown a change. With anycast, others reach other machines.
+	// Settle is how long to wait after a name server has shown a change. With anycast, other clients reach other
+	// machines, which may not have the change yet.
 	Settle time.Duration
 }
 
@@ -106,11 +107,11 @@ func (p *Provider) Open() (*Client, error) {
 		if !ok {
 			return nil, errors.New("token must be the output of tsig-keygen, or hmac-sha256:NAME:SECRET")
 		}
-		return &Client{updater, time.Second, 2 * time.Second}, nil
+		return &Client{Editor: updater, MinTTL: time.Second, Settle: 2 * time.Second}, nil
 	}
 	if strings.ContainsAny(text, " \t\r\n=\"") {
 		return nil, errors.New("token must be only the API token")
 	}
 	provider := &cloudflare.Provider{APIToken: text, HTTPClient: &http.Client{Timeout: requestTimeout}}
-	return &Client{cloudflareEditor{provider}, time.Minute, 10 * time.Second}, nil
+	return &Client{Editor: cloudflareEditor{provider}, MinTTL: time.Minute, Settle: 10 * time.Second}, nil
 }

@@ -82,7 +82,8 @@ func (a *advisor) run(ctx context.Context) error {
 	})
 }
 
-// suspectsOf returns nothing unless some edge is in service, because no change to DNS would help.
+// suspectsOf returns the edges that are out of service, by address. If no edge is in service, it returns none, because
+// no change to DNS would help.
 func suspectsOf(snapshot *fsm.Snapshot) map[netip.Addr]suspect {
 	suspects := map[netip.Addr]suspect{}
 	for a, m := range knownAddresses(snapshot) {

@@ -143,7 +143,8 @@ type prober struct {
 }
 
 func (p *prober) run(ctx context.Context) error {
-	for next := time.Now(); signal.Wait(ctx, nil, next); {
+	next := time.Now()
+	for signal.Wait(ctx, nil, next) {
 		next = time.Now().Add(probeInterval)
 		all := p.edges()
 		var probes sync.WaitGroup

@@ -87,7 +87,8 @@ func (p *publisher) update(ctx context.Context) error {
 	if err := p.read(ctx); err != nil || p.obstacle() != nil {
 		return err
 	}
-	// A drain that begins after this waits for the new records. One that has begun meanwhile changes the plan.
+	// Record the new addresses in the state before adding them, so that a later drain waits for their records. If a
+	// drain has begun in the meantime, the plan changes, and this pass adds nothing.
 	announced := p.plan().add
 	if err := p.track(ctx, announced); err != nil {
 		return err

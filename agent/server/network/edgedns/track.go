@@ -81,7 +81,8 @@ func (p *publisher) advance(ctx context.Context, r api.EdgeRecord, adding bool) 
 	default:
 		return api.EdgeRecord{}
 	}
-	// A client may have just got the record. An earlier answer with a longer TTL can outlast that one.
+	// A client may have just cached the record. If an earlier answer had a longer TTL, its expiry may still be the
+	// later one.
 	ttl = max(ttl, recordTTL)
 	if until := p.Now().Add(ttl); !until.Before(p.cachedUntil[a]) || r.TTL == 0 {
 		p.cachedUntil[a], r.TTL = until, ttl

@@ -39,9 +39,10 @@ func (z *providerZone) open(ctx context.Context) (err error) {
 		_, start, _ = strings.Cut(start, ".")
 	}
 	found, err := dnszone.Find(ctx, z.resolvers, start)
+	// If the lookup fails, use the zone that was found earlier. The resolver may have died together with an edge.
 	if err == nil {
 		z.found = found
-	} else if z.found == nil { // Otherwise, the resolver may have died together with an edge.
+	} else if z.found == nil {
 		return err
 	}
 	return nil

@@ -31,8 +31,10 @@ func (s *Service) ListCertificates(ctx context.Context, q api.Query) ([]*api.Cer
 				return nil, err
 			}
 			for c := range snapshot.CustomCertificates() {
-				if strings.HasPrefix(c.Name, q.Prefix) &&
-					api.PermissionsFrom(ctx).Allows(api.CapSecretUse, api.NamespaceOf(c.Name)) {
+				if !strings.HasPrefix(c.Name, q.Prefix) {
+					continue
+				}
+				if api.PermissionsFrom(ctx).Allows(api.CapSecretUse, api.NamespaceOf(c.Name)) {
 					out = append(out, s.certificateView(snapshot, key, c))
 				}
 			}

@@ -134,6 +134,7 @@ func (s *Service) followAsEdge(ctx context.Context, call *routing.Call, r *rpc.F
 // limited so that constant changes can't stall the response.
 func (s *Service) consistentEdgeChanges(ctx context.Context, call *routing.Call, r *rpc.FollowRequest,
 	first bool) (*rpc.RoutingUpdate, error) {
+	const maxRetries = 2
 	routes := fsm.WatchKey{Table: fsm.TableRoutes}
 	for attempt := 0; ; attempt++ {
 		before := s.replica.Snapshot().TableIndex(routes)
@@ -141,7 +142,7 @@ func (s *Service) consistentEdgeChanges(ctx context.Context, call *routing.Call,
 		if err != nil {
 			return u, err
 		}
-		if attempt == 2 || s.replica.Snapshot().TableIndex(routes) == before {
+		if attempt == maxRetries || s.replica.Snapshot().TableIndex(routes) == before {
 			return u, nil
 		}
 	}
@@ -171,7 +172,8 @@ func (s *Service) edgeChanges(ctx context.Context, call *routing.Call, r *rpc.Fo
 		draining.Version ^= drainingBit
 		ingress = &draining
 	}
-	names := r.Names[:min(len(r.Names), rpc.MaxFollowedNames+2*len(ingress.Routes)+len(ingress.Ports))]
+	maxNames := rpc.MaxFollowedNames + 2*len(ingress.Routes) + len(ingress.Ports)
+	names := r.Names[:min(len(r.Names), maxNames)]
 	newIngress := edge && ingress.Version != r.Ingress
 	if newIngress {
 		names = slices.Concat(names, routedNames(ingress))
@@ -212,15 +214,15 @@ func routedNames(ingress *model.Ingress) (names []rpc.FollowedName) {
 // connectedEdges returns the versions that each connected edge has acknowledged, by node ID. It only works on the
 // leader.
 func (s *Service) connectedEdges(snapshot *fsm.Snapshot) (map[string]rpc.EdgeVersions, error) {
-	t, err := s.replica.CurrentLeadership()
+	l, err := s.replica.CurrentLeadership()
 	if err != nil {
 		return nil, err
 	}
 	now := time.Now()
 	edges := map[string]rpc.EdgeVersions{}
 	for _, node := range snapshot.Edges() {
-		if s.dispatcher.Directory(t).Contact(node.ID, now).Connected {
-			edges[node.ID] = s.dispatcher.Directory(t).EdgeVersions(node.ID, node.Incarnation)
+		if s.dispatcher.Directory(l).Contact(node.ID, now).Connected {
+			edges[node.ID] = s.dispatcher.Directory(l).EdgeVersions(node.ID, node.Incarnation)
 		}
 	}
 	return edges, nil

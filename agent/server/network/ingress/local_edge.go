@@ -55,7 +55,7 @@ func (s *Service) startLocalEdge(ctx context.Context) error {
 		if err == nil {
 			err = worker.SetEdgeMode(ctx, api.EdgeModeLocal)
 		}
-		if err != nil { // The routes name a command that shows the error.
+		if err != nil { // The routes' problem tells the user which command shows the error.
 			s.logger.Debug("failed to make the only node an edge", "node", n.Name, "error", err)
 			next.At = now.Add(localEdgeRetry)
 		}

@@ -75,8 +75,11 @@ func (s *Service) withUIBackend(set rpc.CertificateSet, key *seal.Key, nodeID st
 // UIHostFor returns the UI's host name if edgeKey belongs to a node that may serve it, and "" otherwise.
 func (s *Service) UIHostFor(edgeKey string) string {
 	key, err := s.keyring.ClusterKey()
-	sealed, invalid := base64.RawURLEncoding.DecodeString(edgeKey)
-	if err != nil || invalid != nil {
+	if err != nil {
+		return ""
+	}
+	sealed, err := base64.RawURLEncoding.DecodeString(edgeKey)
+	if err != nil {
 		return ""
 	}
 	snapshot := s.replica.Snapshot()

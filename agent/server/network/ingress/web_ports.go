@@ -15,14 +15,14 @@ import (
 )
 
 // CheckWebPorts refuses jobs after which both routes and a task would need an edge's port 80 or 443. It only provides
-// an early error: the scheduler avoids such an edge, and the edge doesn't yield.
+// an early error. Without it, the scheduler would still avoid such an edge, and the edge would keep its ports.
 func CheckWebPorts(ctx context.Context, snapshot *fsm.Snapshot, jobs ...*api.Job) error {
 	submitted := map[string]*api.Job{}
 	for _, j := range jobs {
 		submitted[j.Name] = j
 	}
-	if !slices.ContainsFunc(jobs, (*api.Job).HasRoutes) &&
-		!snapshot.ServesRoutes(slices.Collect(maps.Keys(submitted))...) {
+	submitsRoutes := slices.ContainsFunc(jobs, (*api.Job).HasRoutes)
+	if !submitsRoutes && !snapshot.ServesRoutes(slices.Collect(maps.Keys(submitted))...) {
 		return nil
 	}
 	for _, j := range jobs {

@@ -111,12 +111,14 @@ func (m *matcher) consider(j *api.Job) {
 		if len(t.Ports) == 0 {
 			continue
 		}
+		// A name also matches if only its first label is right. The rest then counts as the distance.
 		first, rest, _ := strings.Cut(m.name, ".")
-		d, ok := len(rest), first == t.Name || first == short
-		if similar, found := m.compare(j, t); found {
-			d, ok = similar, true
+		matches := first == t.Name || first == short
+		d := len(rest)
+		if edits, similar := m.compare(j, t); similar {
+			d, matches = edits, true
 		}
-		if !ok {
+		if !matches {
 			continue
 		}
 		if m.task == nil || d < m.distance {

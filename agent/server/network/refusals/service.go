@@ -94,7 +94,7 @@ func (s *Service) DeliverRefusals(_ context.Context, r *rpc.RefusalReport) (*str
 	return &struct{}{}, nil
 }
 
-// instancesOf returns the instances that a node may speak of, including those that have ended.
+// instancesOf returns the instances that a node may report on, including those that have ended.
 func instancesOf(snapshot *fsm.Snapshot, node string) map[api.SlotName][]api.ID {
 	instances := map[api.SlotName][]api.ID{}
 	byChange := func(a, b model.AllocationRow) int { return cmp.Compare(a.ModifyIndex, b.ModifyIndex) }

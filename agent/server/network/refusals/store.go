@@ -76,8 +76,8 @@ func (s *store) add(key listKey, e entry, now time.Time) {
 	s.lists[key] = list
 }
 
-// leastNeeded returns the oldest entry of the namespace and kind that have the most, so that a scan displaces only its
-// own entries.
+// leastNeeded groups the entries by the caller's namespace and by kind, and returns the oldest entry of the largest
+// group. So a port scan only displaces its own entries.
 func leastNeeded(list []entry) (index int) {
 	counts, most := map[[2]string]int{}, 0
 	for i, e := range list {

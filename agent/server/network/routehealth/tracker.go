@@ -67,7 +67,7 @@ func (t *tracker) pass(now time.Time) (loop.Wakeup, error) {
 		t.Watch(fsm.TableRoutes)}, Pause: time.Second}
 	s := t.Machine.Snapshot()
 	seen, edges := t.sightings(s, now), len(s.TrustedEdges())
-	// Silence only means recovery if some edge could have spoken.
+	// A missing report only means that a route has recovered if there are edges, and they have had time to report.
 	informed := edges > 0 && now.Sub(t.started) >= reportLifetime
 	maps.DeleteFunc(t.written, func(_ string, at time.Time) bool { return now.Sub(at) >= refreshInterval })
 	down, anyUp := edgeStates(s)
@@ -81,7 +81,8 @@ func (t *tracker) pass(now time.Time) (loop.Wakeup, error) {
 		}
 		wake.At = now.Add(rpc.RouteReportInterval)
 		for _, f := range stored {
-			if over := f.Cause == api.OutcomeNoEdge && anyUp; !informed && !over {
+			edgeIsBack := f.Cause == api.OutcomeNoEdge && anyUp
+			if !informed && !edgeIsBack {
 				found = append(found, f)
 			}
 		}
@@ -207,7 +208,7 @@ func hasInstanceAgain(s *fsm.Snapshot, job, task, route string, x sighting) bool
 func combine(route string, all []sighting, edges int) api.RouteFailure {
 	slices.SortFunc(all, func(a, b sighting) int { return cmp.Or(b.Percent-a.Percent, cmp.Compare(a.edge, b.edge)) })
 	worst := all[0]
-	// What instances do is the same behind every edge, but one edge's own trouble says nothing about the others.
+	// A failure of the instances looks the same from every edge. A failure of one edge says nothing about the others.
 	local := worst.Cause == api.OutcomeUnreachable || worst.Cause == api.OutcomeEdgeRefused
 	affectsAllEdges := !local || len(all) >= edges
 	return api.RouteFailure{Route: route, Cause: worst.Cause, Percent: worst.Percent, Edge: worst.edge,

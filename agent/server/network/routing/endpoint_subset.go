@@ -66,6 +66,7 @@ func newSubset(s *service, slot int, from location, edge bool) subset {
 	return sub
 }
 
+// rank puts the distance into the top two bits, so that the hash only orders endpoints at the same distance.
 func (s *subset) rank(e *instance) uint64 {
 	return uint64(s.from.distance(e.location))<<62 | mix(s.from.node, uint64(e.id))>>2
 }

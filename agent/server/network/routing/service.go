@@ -116,7 +116,7 @@ func (c *Cache) instanceOf(row *model.AllocationRow) (_ instance, listed bool) {
 	}
 	e := instance{id: row.ID, version: row.Version, slot: row.Slot, state: state, location: locationOf(node),
 		address: address.WithZone(""), early: row.ServesEarly()}
-	if node.Network.Address.IsValid() { // A node with a tunnel starts nothing without its rules.
+	if node.Network.Address.IsValid() { // A node with a tunnel starts no instance without its firewall rules.
 		return e, true
 	}
 	switch {

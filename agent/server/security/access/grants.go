@@ -229,7 +229,8 @@ func (s *Service) WhoAmI(ctx context.Context) (*api.CallerInfo, error) {
 func (s *Service) resolveGrantee(ctx context.Context, who string) (api.Caller, error) {
 	if api.IsClaimSet(who) {
 		set, err := api.ParseClaimSet(who)
-		provider, _ := s.replica.Snapshot().Settings().Provider(set.Provider) // GrantRole refuses an unknown one.
+		// An unknown provider is no error here. GrantRole refuses it.
+		provider, _ := s.replica.Snapshot().Settings().Provider(set.Provider)
 		return api.Caller{Name: set.String(), Subject: provider.GrantSubject(set.String())}, err
 	}
 	kind, name, hasKind := strings.Cut(who, ":")

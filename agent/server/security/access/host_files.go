@@ -9,8 +9,8 @@ import (
 )
 
 // A job may run the files in its volumes. If it also mounts a directory of its node, anyone who can change those files
-// reaches that directory. A volume that the job borrows stays its owner's, or a job that copies it to a file server
-// would end the owner's deployments.
+// reaches that directory. Only a job's own volumes count, and not those that it borrows. Otherwise, a job that copies a
+// volume to a file server would block the deployments of the volume's owner.
 
 // CheckFilesFor returns CodeForbidden unless the caller may choose the files in a job's own volumes.
 func CheckFilesFor(p *api.Permissions, snapshot *fsm.Snapshot, job string) error {
@@ -68,8 +68,11 @@ func (c *HostCheck) writtenVolumes(j *api.Job) error {
 func (c *HostCheck) owns(j *api.Job, volume string) bool {
 	asked, _ := api.AskedVolume("", volume) // An invalid name matches no request.
 	own := func(r api.VolumeRequest) bool { return r.Source == volume && r.Kind != api.VolumeBorrowed }
-	return c.snapshot().OwnVolume(volume).Owner == j.Name || slices.ContainsFunc(j.ForSlot(asked.Label.Slot).Tasks,
-		func(t *api.Task) bool { return slices.ContainsFunc(t.Volumes, own) })
+	if c.snapshot().OwnVolume(volume).Owner == j.Name {
+		return true
+	}
+	declares := func(t *api.Task) bool { return slices.ContainsFunc(t.Volumes, own) }
+	return slices.ContainsFunc(j.ForSlot(asked.Label.Slot).Tasks, declares)
 }
 
 // EarlierWriters refuses a version that reaches its node while a job from a submitter without api.CapHost can write to

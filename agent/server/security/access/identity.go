@@ -52,13 +52,14 @@ func (s *Service) grantsOf(c api.Caller) []api.Grant {
 	return nil
 }
 
-// signOnsOf returns the subjects of the tokens of a person who uses single sign-on, and those of the grants that they
-// may have had. Nothing records their earlier sign-ins, so that is each grant of their provider that doesn't name
-// somebody else. Both are empty unless who names such a person.
+// signOnsOf returns the subjects that belong to a person who uses single sign-on. own has those of the person's tokens.
+// held has those of the grants that the person may have used. Nothing records earlier sign-ins, so held covers each
+// grant of the provider that doesn't name somebody else. Both are empty unless who names such a person.
 func (s *Service) signOnsOf(who string) (own, held []string) {
 	snapshot := s.replica.Snapshot()
 	person, err := api.ParseClaimSet(who)
-	provider, _ := snapshot.Settings().Provider(person.Provider) // A removed one may come back, with its sign-ins.
+	// An unknown provider is no error. A removed provider may be added again, together with its sign-ins.
+	provider, _ := snapshot.Settings().Provider(person.Provider)
 	if err != nil || !person.IsPerson() {
 		return nil, nil
 	}

@@ -131,7 +131,8 @@ func (s *Service) RevokeTokens(_ context.Context, nameOrID string, w api.WriteMe
 		if len(held) == 0 {
 			return nil, api.Errorf(api.CodeNotFound, "no valid token has that name or ID. See 'cube token list'")
 		}
-		_, err := s.replica.Apply(command, replica.WithoutRequestID(w)) // A copy of a task's token outlasts a sign-in.
+		// The person has no token left, but may have copied a task's token while they were signed in.
+		_, err := s.replica.Apply(command, replica.WithoutRequestID(w))
 		return []api.Token{}, err
 	}
 	command.Subject = found[0].Subject()
@@ -145,9 +146,10 @@ func (s *Service) RevokeTokens(_ context.Context, nameOrID string, w api.WriteMe
 		command.ID = found[0].ID
 		found = found[:1]
 	}
-	command.Held = slices.Compact(slices.Sorted(slices.Values(append(held, heldWith(found)...))))
-	if _, err := s.replica.Apply(command,
-		replica.UserOrigin(auditlog.About(w, found[0].Holder(), auditlog.Fields("id", command.ID)))); err != nil {
+	held = append(held, heldWith(found)...)
+	command.Held = slices.Compact(slices.Sorted(slices.Values(held)))
+	w = auditlog.About(w, found[0].Holder(), auditlog.Fields("id", command.ID))
+	if _, err := s.replica.Apply(command, replica.UserOrigin(w)); err != nil {
 		return nil, err
 	}
 	return found, nil
@@ -157,7 +159,8 @@ func (s *Service) RevokeTokens(_ context.Context, nameOrID string, w api.WriteMe
 func heldWith(tokens []api.Token) (subjects []string) {
 	for _, t := range tokens {
 		if t.Kind != api.TokenInvitation && t.Kind != api.TokenCode {
-			subjects = append(append(subjects, t.Subject()), t.Matched...)
+			subjects = append(subjects, t.Subject())
+			subjects = append(subjects, t.Matched...)
 		}
 	}
 	return subjects

@@ -75,7 +75,7 @@ type secretKey struct {
 	version uint64
 }
 
-// SecretUsers returns the jobs that use each version of a secret, except for stopped jobs and child jobs.
+// secretUsers returns the jobs that use each version of a secret, except for stopped jobs and child jobs.
 func secretUsers(snapshot *fsm.Snapshot) map[secretKey][]string {
 	users := map[secretKey][]string{}
 	for j := range snapshot.Jobs() {
@@ -225,8 +225,10 @@ func (s *Service) writeSecret(ctx context.Context, body fsm.Body, w api.WriteMet
 		change.Warnings = append(change.Warnings, namesakeWarning(api.PermissionsFrom(ctx), snapshot, name)...)
 	}
 	for r := range snapshot.Routes() {
-		if r.Password != "" &&
-			slices.Contains(names, api.RootNamespaceOf(r.Job).Qualify(r.PasswordSecret())) {
+		if r.Password == "" {
+			continue
+		}
+		if slices.Contains(names, api.RootNamespaceOf(r.Job).Qualify(r.PasswordSecret())) {
 			change.Routes = append(change.Routes, r.Pattern())
 		}
 	}

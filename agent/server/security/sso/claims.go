@@ -22,7 +22,8 @@ func readClaims(idToken string) (c claims) {
 	if len(parts) != 3 {
 		return nil
 	}
-	d := json.NewDecoder(base64.NewDecoder(base64.RawURLEncoding, strings.NewReader(parts[1])))
+	payload := base64.NewDecoder(base64.RawURLEncoding, strings.NewReader(parts[1]))
+	d := json.NewDecoder(payload)
 	d.UseNumber() // A float would round long IDs.
 	if d.Decode(&c) != nil {
 		return nil
@@ -62,7 +63,12 @@ func (c claims) values(name string) (values []string) {
 func (c claims) has(name, value string) bool { return slices.Contains(c.values(name), value) }
 
 func (c claims) match(set api.ClaimSet) bool {
-	return !slices.ContainsFunc(set.Claims, func(want api.Claim) bool { return !c.has(want.Name, want.Value) })
+	for _, want := range set.Claims {
+		if !c.has(want.Name, want.Value) {
+			return false
+		}
+	}
+	return true
 }
 
 // pick returns the set of the named claims. ok is false if one is missing.
@@ -77,39 +83,46 @@ func (c claims) pick(provider string, names ...string) (_ api.ClaimSet, ok bool)
 	return set, true
 }
 
-// nameOf returns the holder's name, which is also a grantee that matches them.
+// nameOf returns the name of the token's holder. An administrator can use this name in a grant.
 func (p Provider) nameOf(c claims) string {
 	set, ok := c.pick(p.Name, "email")
-	if !ok || p.Audience != "" {
+	if !ok || p.forPipelines() {
 		set, _ = c.pick(p.Name, "sub")
 	}
 	return set.String()
 }
 
-// noGrant tells the holder what to ask for. It only uses their own claims, because anybody may get this far.
+// noGrant tells the holder which grant to ask for. It only quotes their own claims, because any stranger with a valid
+// ID token can see the error.
 func (p Provider) noGrant(c claims) error {
 	name := p.nameOf(c)
-	if p.Audience == "" {
-		groups := ""
+	if !p.forPipelines() {
+		orGroups := ""
 		if own := c.values("groups"); len(own) > 0 {
-			groups = fmt.Sprintf(", or to grant a role to one of your groups: %.200s", strings.Join(own, ", "))
+			orGroups = fmt.Sprintf(", or to grant a role to one of your groups: %.200s", strings.Join(own, ", "))
 		}
 		return api.Errorf(api.CodeForbidden,
-			"no grant matches %[1]s%[3]s. Ask an administrator to run 'cube access grant %[1]s viewer'%[2]s", name,
-			groups, c.gaps())
+			"no grant matches %s%s. Ask an administrator to run 'cube access grant %s viewer'%s",
+			name, c.gaps(), name, orGroups)
 	}
-	who := name
-	for _, names := range [][]string{{"repository_id", "ref", "event_name"}, {"project_id", "ref_path"}} {
+	gitHubClaims := []string{"repository_id", "ref", "event_name"}
+	gitLabClaims := []string{"project_id", "ref_path"}
+	suggested := name
+	for _, names := range [][]string{gitHubClaims, gitLabClaims} {
 		if set, ok := c.pick(p.Name, names...); ok {
-			who = set.String()
+			suggested = set.String()
 		}
 	}
-	if !slices.Contains([]string{"", "push", "release", "schedule", "workflow_dispatch"}, c.text("event_name")) {
+	// Strangers can't cause these events. The event is "" if the token doesn't name one.
+	trustedEvents := []string{"", "push", "release", "schedule", "workflow_dispatch"}
+	if !slices.Contains(trustedEvents, c.text("event_name")) {
 		return api.Errorf(api.CodeForbidden,
-			"no grant matches %s. Strangers may be able to cause this event, so prefer to deploy after a push", who)
+			"no grant matches %s. Strangers may be able to cause this event, so prefer to deploy after a push",
+			suggested)
 	}
 	return api.Errorf(api.CodeForbidden,
-		"no grant matches %s. Ask an administrator to run 'cube access grant %s ci -namespace <namespace>'", name, who)
+		"no grant matches %s. Ask an administrator to run 'cube access grant %s ci -namespace <namespace>'",
+		name, suggested)
 }
 
 // gaps says what a person's ID token lacks for the usual grants, as the end of a sentence.
@@ -121,7 +134,8 @@ func (c claims) gaps() string {
 	case unverifiedEmail:
 		gaps = append(gaps, fmt.Sprintf("lacks email_verified for %.100q", email))
 	}
-	if elsewhere, _ := c["_claim_names"].(map[string]any); elsewhere["groups"] != nil {
+	linkedClaims, _ := c["_claim_names"].(map[string]any)
+	if linkedClaims["groups"] != nil {
 		gaps = append(gaps, "only links to your groups, probably because there are too many")
 	} else if len(c.values("groups")) == 0 {
 		gaps = append(gaps, "lists no groups")
@@ -173,7 +187,7 @@ func (p Provider) whyImpossible(c api.Claim, all []api.Claim) string {
 		return "an ID token has only one " + c.Name + ": make a grant for each"
 	case c.Name == "iss" && c.Value != p.Issuer:
 		return "the provider's issuer is " + p.Issuer + ": leave out iss"
-	case c.Name == "email" && !strings.Contains(strings.Trim(c.Value, "@"), "@"):
+	case c.Name == "email" && !isFullAddress(c.Value):
 		return "email is compared as a whole: use a full address"
 	case c.Name == "email" && c.Value != strings.TrimSpace(c.Value):
 		return "there is a space around the address: remove it"
@@ -183,12 +197,15 @@ func (p Provider) whyImpossible(c api.Claim, all []api.Claim) string {
 	return ""
 }
 
+// isFullAddress reports whether an email address has text on both sides of an @.
+func isFullAddress(email string) bool { return strings.Contains(strings.Trim(email, "@"), "@") }
+
 // checkNarrow refuses a set that a stranger could match. Anybody can get a valid ID token from GitHub or Google.
 func (p Provider) checkNarrow(set api.ClaimSet) error {
 	owner := func(c api.Claim) bool { return slices.Contains(strings.Fields(ownerClaims), c.Name) }
 	strong := func(c api.Claim) bool { return !slices.Contains(strings.Fields(weakClaims), c.Name) }
 	switch {
-	case p.Audience != "" && !slices.ContainsFunc(set.Claims, owner):
+	case p.forPipelines() && !slices.ContainsFunc(set.Claims, owner):
 		return api.Errorf(api.CodeInvalid, "anybody's pipeline could match %s: add repository_id, repository_owner_id, project_id, namespace_id or sub", set)
 	case !slices.ContainsFunc(set.Claims, strong):
 		return api.Errorf(api.CodeInvalid, "anybody with an account could match %s: use groups, email or sub", set)

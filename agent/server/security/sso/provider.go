@@ -34,6 +34,9 @@ const (
 // Provider is an oidc block of the cluster's settings.
 type Provider api.OIDCProvider
 
+// forPipelines reports whether the provider identifies CI pipelines. Otherwise, it identifies people.
+func (p Provider) forPipelines() bool { return p.Audience != "" }
+
 // DialFunc opens a TCP connection.
 type DialFunc = func(ctx context.Context, addr string) (net.Conn, error)
 
@@ -65,8 +68,8 @@ func newRemote(p Provider, dial DialFunc, now func() time.Time, logger hclog.Log
 		return &http.Client{Timeout: requestTimeout, CheckRedirect: httpio.NoRedirects,
 			Transport: transport{next, rate.NewLimiter(limit, 1), strings.HasPrefix(p.Issuer, "http:")}}
 	}
-	// Each wrong signature makes the library ask for the keys. Those who wait share one request, so a flood only delays
-	// a new key.
+	// Each wrong signature makes the library fetch the keys again. Concurrent callers share one request. So with the
+	// rate limit, a flood of wrong signatures only delays the use of a new key.
 	return &remote{Provider: p, client: client(rate.Inf), keyClient: client(rate.Every(fetchInterval)), now: now,
 		logger: logger, warnings: rate.Sometimes{Interval: fetchInterval}}
 }
@@ -111,7 +114,7 @@ func (r *remote) fetchDiscovery(ctx context.Context) (*discovery, error) {
 			return !slices.Contains(supported.Scopes, scope)
 		})
 	}
-	config := &oidc.Config{ClientID: r.ClientID + r.Audience, Now: r.now}
+	config := &oidc.Config{ClientID: r.ClientID + r.Audience, Now: r.now} // A provider has only one of the two.
 	return &discovery{endpoint: p.Endpoint(), scopes: append([]string{oidc.ScopeOpenID}, scopes...),
 		verifier: p.VerifierContext(oidc.ClientContext(context.Background(), r.keyClient), config)}, nil
 }

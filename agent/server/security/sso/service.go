@@ -121,7 +121,7 @@ func (s *Service) ExchangeIDToken(ctx context.Context, r api.IDTokenExchange,
 		return nil, api.Errorf(api.CodeUnauthenticated, "the ID token is malformed: it must be a signed JWT")
 	}
 	for _, p := range s.providers() {
-		if p.Audience == "" {
+		if !p.forPipelines() {
 			continue
 		}
 		if unverified.text("iss") == p.Issuer && unverified.has("aud", p.Audience) {
@@ -159,7 +159,8 @@ func (s *Service) issue(ctx context.Context, p Provider, c claims, kind api.Toke
 	if len(matched) == 0 {
 		return nil, p.noGrant(c)
 	}
-	if s.issued.Add(id.Subject, time.Now()) > tokensPerMinute {
+	recentTokens := s.issued.Add(id.Subject, time.Now())
+	if recentTokens > tokensPerMinute {
 		return nil, api.Errorf(api.CodeBusy, "%s has signed in too often: try again in a minute", id.Name)
 	}
 	return s.access.IssueTo(ctx, id, kind, lifetime, w)

@@ -28,7 +28,7 @@ func (s *Service) TrySettings(ctx context.Context, old, next *api.Settings) erro
 }
 
 // try redeems a code that doesn't exist. A provider checks the client first, and says so if that is wrong (RFC 6749,
-// section 5.2). It may only accept the secret in one of two places.
+// section 5.2). Some providers only accept the secret in a header, and others only as a parameter.
 func (r *remote) try(ctx context.Context) error {
 	d, err := r.fetchDiscovery(ctx)
 	if err != nil {
