@@ -151,7 +151,7 @@ func (c *CopyCheck) investigate(ctx context.Context, needsAnswer bool) error {
 	c.logger.Info("the machine has another address than before; asking the servers whether it is a copy",
 		"address", c.cfg.MachineAddress())
 	c.notifySystemd("Waiting for a server to confirm the new address. See the agent's log")
-	q := &inquiry{}
+	q := &copyInquiry{}
 	if server := c.server(); server != nil && needsAnswer {
 		stop, err := q.answerOthers(ctx, c.cfg, server.credentials)
 		if err != nil {
@@ -164,7 +164,7 @@ func (c *CopyCheck) investigate(ctx context.Context, needsAnswer bool) error {
 	}
 	warned := false
 	for {
-		found := q.ask(ctx, c.cfg, c.roles, false)
+		found := q.queryServers(ctx, c.cfg, c.roles, false)
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
@@ -240,7 +240,7 @@ func (c *CopyCheck) awaitDecision(ctx context.Context) error {
 				return errOriginalAddress
 			}
 			due = time.Now().Add(reportInterval)
-			new(inquiry).ask(ctx, c.cfg, c.roles, true)
+			new(copyInquiry).queryServers(ctx, c.cfg, c.roles, true)
 			// The answers may show that the other role is a copy too. If saving that fails, the first role's record
 			// still keeps the machine from starting.
 			_ = c.eachRole((*generation.Counter).Save)

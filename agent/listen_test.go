@@ -16,7 +16,7 @@ import (
 
 func TestPortFallsBackOnlyIfAllowed(t *testing.T) {
 	const mayMove, fixed = true, false
-	n := card{taken: map[string]bool{"127.0.0.1:5555": true, "127.0.0.1:5557": true, "127.0.0.1:5567": true}}
+	n := fakeNetwork{taken: map[string]bool{"127.0.0.1:5555": true, "127.0.0.1:5557": true, "127.0.0.1:5567": true}}
 	if _, _, err := listen(n, "127.0.0.1", 5555, fixed); err == nil || !strings.Contains(err.Error(), "5555") {
 		t.Errorf("listen on a taken port: got %v, want an error that names port 5555", err)
 	}
@@ -31,25 +31,25 @@ func TestPortFallsBackOnlyIfAllowed(t *testing.T) {
 	}
 }
 
-// card is a fake network with a single address and some ports already in use.
-type card struct {
+// fakeNetwork has a single address and some ports already in use.
+type fakeNetwork struct {
 	config.Network
 	own    string
 	public string
 	taken  map[string]bool
 }
 
-func (c card) DefaultAddress() (string, string) { return c.own, c.public }
-func (c card) Listen(addr string) (net.Listener, error) {
-	if c.taken[addr] {
+func (n fakeNetwork) DefaultAddress() (string, string) { return n.own, n.public }
+func (n fakeNetwork) Listen(addr string) (net.Listener, error) {
+	if n.taken[addr] {
 		return nil, &net.OpError{Op: "listen", Err: os.NewSyscallError("bind", syscall.EADDRINUSE)}
 	}
 	return addrListener(addr), nil
 }
-func (c card) Dial(context.Context, string) (net.Conn, error)       { return nil, syscall.ENETUNREACH }
-func (c card) Gossip(string) (memberlist.NodeAwareTransport, error) { return nil, nil }
-func (c card) CheckGossipPort(addr string) error {
-	_, err := c.Listen(addr)
+func (n fakeNetwork) Dial(context.Context, string) (net.Conn, error)       { return nil, syscall.ENETUNREACH }
+func (n fakeNetwork) Gossip(string) (memberlist.NodeAwareTransport, error) { return nil, nil }
+func (n fakeNetwork) CheckGossipPort(addr string) error {
+	_, err := n.Listen(addr)
 	return err
 }
 
@@ -73,7 +73,7 @@ func TestFailedStartRemovesDataDir(t *testing.T) {
 		"invalid port":      func(c *config.Config) { c.HTTP = "127.0.0.1:99999" },
 	} {
 		cfg := config.Dev()
-		cfg.Network = card{own: "127.0.0.1"}
+		cfg.Network = fakeNetwork{own: "127.0.0.1"}
 		breakConfig(&cfg)
 		if _, err := New(cfg, io.Discard); err == nil {
 			t.Errorf("%s: New succeeded, want an error", name)

@@ -18,9 +18,9 @@ const (
 	stageTimeout = 15 * time.Second
 	// devStageTimeout also covers stopping all instances.
 	devStageTimeout = 10 * time.Minute
-	// hurriedTimeout applies once a stage has timed out, since the others probably wait for the same disk. It is long
-	// enough to transfer leadership.
-	hurriedTimeout = 3 * time.Second
+	// laterStageTimeout applies once a stage has timed out, since the others probably wait for the same disk. It is
+	// long enough to transfer leadership.
+	laterStageTimeout = 3 * time.Second
 )
 
 // stage is a set of blocking functions that are stopped together.
@@ -74,7 +74,7 @@ func runStages(ctx context.Context, timeout time.Duration, stages ...stage) erro
 		case <-stopped:
 		case <-time.After(timeout):
 			late = cmp.Or(late, fmt.Errorf("the shutdown timed out after %s: check the disk and Docker", timeout))
-			timeout = hurriedTimeout
+			timeout = laterStageTimeout
 		}
 	}
 	mu.Lock()

@@ -66,7 +66,7 @@ func TestAStuckStageIsAbandoned(t *testing.T) {
 		began := time.Now()
 		err := runStages(ctx, stageTimeout, stuck, stuck, stage{d.until("gossip")})
 		took := time.Since(began)
-		if err == nil || took != stageTimeout+hurriedTimeout || !slices.Equal(d.lines, []string{"gossip"}) {
+		if err == nil || took != stageTimeout+laterStageTimeout || !slices.Equal(d.lines, []string{"gossip"}) {
 			t.Errorf("ended %v after %s: %v", d.lines, took, err)
 		}
 	})

@@ -246,8 +246,8 @@ func (r imageReader) ask(ctx context.Context, nodes []*api.Node, from model.Imag
 		case err == nil && answer.Pulling:
 			return nil, errPulling
 		case err == nil:
-			said := cmp.Or(answer.Facts, &api.ImageFacts{})
-			return &api.ImageFacts{Volumes: cleanPaths(said.Volumes), Database: said.Database}, nil
+			reported := cmp.Or(answer.Facts, &api.ImageFacts{})
+			return &api.ImageFacts{Volumes: cleanPaths(reported.Volumes), Database: reported.Database}, nil
 		case api.CodeOf(err) == api.CodeNotSupported:
 			return nil, err
 		}

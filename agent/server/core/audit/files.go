@@ -63,7 +63,7 @@ func (s *Service) WriteFiles(ctx context.Context) error {
 			return nil
 		}
 		if errors.Is(err, errAuditBehind) {
-			waitedTooLong := s.replica.Leadership() != nil && time.Since(progressAt) > auditFetchPatience
+			waitedTooLong := s.replica.Leadership() != nil && time.Since(progressAt) > auditFetchTimeout
 			err = s.fetchAuditLines(ctx, written, tail, waitedTooLong)
 			if err == nil {
 				continue
@@ -92,10 +92,10 @@ func (s *Service) WriteRefusals(ctx context.Context) error {
 }
 
 const (
-	// auditFetchPatience is how long a leader waits for unreachable servers that may have the audit entries it is
+	// auditFetchTimeout is how long a leader waits for unreachable servers that may have the audit entries it is
 	// missing. The leader rejects exec and snapshot requests in the meantime.
-	auditFetchPatience = time.Minute
-	auditFetchBytes    = 2 << 20
+	auditFetchTimeout = time.Minute
+	auditFetchBytes   = 2 << 20
 )
 
 // fetchAuditLines copies entries from another server's files. This is necessary after this server has caught up from a
@@ -107,7 +107,7 @@ func (s *Service) fetchAuditLines(ctx context.Context, written uint64, tail fsm.
 		if string(peer.ID) == s.replica.ID() || oldest.Start() <= after {
 			continue
 		}
-		call, cancel := context.WithTimeout(ctx, auditFetchPatience) // A dead server's session ends sooner.
+		call, cancel := context.WithTimeout(ctx, auditFetchTimeout) // A dead server's session ends sooner.
 		lines, err := s.peers.Peer(string(peer.ID)).AuditLines(call, &after)
 		cancel()
 		allAnswered = allAnswered && err == nil

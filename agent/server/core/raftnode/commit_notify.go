@@ -35,7 +35,7 @@ type follower struct {
 	matchIndex  uint64         // last index that the follower has stored
 	commitIndex uint64         // last index that the follower knows is committed
 	inFlight    bool
-	awaited     int // acknowledgments until it can be the successor again
+	acksNeeded  int // acknowledgments until it can be the successor again
 }
 
 // acknowledged records which entries a follower has stored.
@@ -61,7 +61,7 @@ func (a *commitNotifier) acknowledged(id raft.ServerID, address raft.ServerAddre
 		a.followers[id] = f
 	}
 	f.address = address
-	f.awaited = max(0, f.awaited-1)
+	f.acksNeeded = max(0, f.acksNeeded-1)
 	f.header = r.RPCHeader
 	f.matchIndex = max(f.matchIndex, matchIndex)
 	f.commitIndex = max(f.commitIndex, min(r.LeaderCommitIndex, matchIndex))

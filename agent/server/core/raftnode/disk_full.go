@@ -36,7 +36,7 @@ type diskSpace struct {
 	wasFull atomic.Bool
 	closing chan struct{} // closed when the server stops
 
-	lasting    string // the data directory; "" if nothing is synced, so that its disk doesn't matter
+	syncedDir  string // the data directory; "" if nothing is synced, so that its disk doesn't matter
 	reservedAt int64  // the size of raft.db when room was last set aside
 }
 
@@ -50,7 +50,7 @@ func newDiskSpace(dir string, logger hclog.Logger) *diskSpace {
 // reserve sets room aside behind the end of raft.db, so that the cluster keeps a leader when its disks are full. The
 // commands that free space need a leader. It must only be called by the goroutine that appends to the log.
 func (d *diskSpace) reserve() {
-	f, err := os.OpenFile(filepath.Join(d.lasting, raftFile), os.O_WRONLY, 0)
+	f, err := os.OpenFile(filepath.Join(d.syncedDir, raftFile), os.O_WRONLY, 0)
 	if err != nil {
 		return
 	}
@@ -69,13 +69,13 @@ func (d *diskSpace) reserve() {
 
 // LowDisk returns what the disk with the data directory is short of, or the zero value.
 func (n *Node) LowDisk() api.LowDisk {
-	space, err := diskspace.Of(n.disk.lasting)
+	space, err := diskspace.Of(n.disk.syncedDir)
 	if err != nil {
 		return api.LowDisk{}
 	}
 	low := space.Shortage(api.LowDisk{})
 	if low.Level != "" {
-		low.Mount = diskspace.MountPoint(n.disk.lasting)
+		low.Mount = diskspace.MountPoint(n.disk.syncedDir)
 	}
 	return low
 }

@@ -72,7 +72,7 @@ func Open(c Config) (*Node, error) {
 	n.recovered.Store(n.store.marker.Recovered)
 	n.disk = newDiskSpace(c.Dir, c.Logger)
 	if !c.NoSync {
-		n.disk.lasting = c.Dir
+		n.disk.syncedDir = c.Dir
 	}
 	watched := &watchedStore{BoltStore: n.store.bolt, limit: writeTimeout, stalls: &n.stalls, fail: n.fail,
 		appendLogs: n.store.appendLogs, disk: n.disk, isOnlyVoter: n.isOnlyVoter, beforeWrite: c.BeforeWrite}

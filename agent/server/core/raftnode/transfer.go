@@ -30,7 +30,7 @@ func (a *commitNotifier) chooseSuccessor(servers []raft.Server) (to raft.Server,
 		if f == nil || s.Suffrage != raft.Voter {
 			continue
 		}
-		if f.awaited != 0 {
+		if f.acksNeeded != 0 {
 			continue
 		}
 		if best == nil || f.matchIndex > best.matchIndex {
@@ -38,7 +38,7 @@ func (a *commitNotifier) chooseSuccessor(servers []raft.Server) (to raft.Server,
 		}
 	}
 	if best != nil {
-		best.awaited = acknowledgmentsAfterTransfer
+		best.acksNeeded = acknowledgmentsAfterTransfer
 	}
 	return to, best != nil
 }

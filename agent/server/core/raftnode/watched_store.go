@@ -121,7 +121,7 @@ func (w *watchedStore) StoreLogs(logs []*raft.Log) error {
 	err := w.appendLogs(logs)
 	w.disk.recordWrite(err)
 	w.stalls.setNoRoom(isFull(err) && !w.isOnlyVoter())
-	if err == nil && w.disk.lasting != "" {
+	if err == nil && w.disk.syncedDir != "" {
 		w.disk.reserve()
 	}
 	return err

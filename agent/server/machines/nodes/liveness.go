@@ -20,8 +20,9 @@ const livenessInterval = 250 * time.Millisecond
 // pausedAfter is how late a pass must be to show that the leader itself was paused.
 const pausedAfter = 3 * time.Second
 
-// unheardLimit is how long a leader waits before it steps down, once the reports of all other voters have timed out.
-const unheardLimit = 15 * time.Second
+// unreachableLimit is how long a leader waits before it steps down, once the reports of all other voters have timed
+// out.
+const unreachableLimit = 15 * time.Second
 
 // Liveness marks unreachable nodes as down, and engines that stay down as lost.
 type Liveness struct {
@@ -31,9 +32,9 @@ type Liveness struct {
 	OtherVoters func() []string // returns their IDs
 	StepDown    func()
 
-	unheardSince time.Time
-	massFailure  massFailureDetector
-	engines      engineOutages
+	unreachableSince time.Time
+	massFailure      massFailureDetector
+	engines          engineOutages
 }
 
 // Run runs the loop until ctx is canceled or a Raft write fails. It wakes up on session changes, gossip events, node
@@ -132,14 +133,14 @@ func (l *Liveness) pass(now time.Time) (loop.Wakeup, error) {
 func (l *Liveness) stepDownIfUnreachable(now time.Time) bool {
 	voters := l.OtherVoters()
 	if len(voters) == 0 || slices.ContainsFunc(voters, func(id string) bool { return l.Directory.Reporting(id, now) }) {
-		l.unheardSince = time.Time{}
+		l.unreachableSince = time.Time{}
 		return false
 	}
-	if l.unheardSince.IsZero() {
-		l.unheardSince = now
-	} else if now.Sub(l.unheardSince) >= unheardLimit {
+	if l.unreachableSince.IsZero() {
+		l.unreachableSince = now
+	} else if now.Sub(l.unreachableSince) >= unreachableLimit {
 		l.Logger.Error("no other server can connect to this leader, so it steps down: check its firewall and its address")
-		l.unheardSince = now
+		l.unreachableSince = now
 		l.StepDown()
 	}
 	return true

@@ -40,14 +40,14 @@ func (u *updater) Records(ctx context.Context, zone, name string) (records []Rec
 	// Only the prerequisite of an update tells a name from a wildcard that covers it. This update changes nothing.
 	exists := new(dns.Msg).SetUpdate(zone)
 	exists.NameUsed([]dns.RR{&dns.ANY{Hdr: dns.RR_Header{Name: name + "."}}})
-	may := "update " + name
-	if reply, err := u.send(ctx, exists, may); err != nil || reply.Rcode == dns.RcodeNameError {
+	permission := "update " + name
+	if reply, err := u.send(ctx, exists, permission); err != nil || reply.Rcode == dns.RcodeNameError {
 		return nil, err
 	}
 	for _, kind := range []uint16{dns.TypeCNAME, dns.TypeA, dns.TypeAAAA, dns.TypeTXT} {
 		question := new(dns.Msg).SetQuestion(name+".", kind)
 		question.RecursionDesired = false
-		reply, err := u.send(ctx, question, may)
+		reply, err := u.send(ctx, question, permission)
 		if err != nil {
 			return nil, err
 		}
@@ -85,15 +85,15 @@ func (u *updater) update(ctx context.Context, zone string, records []Record, cha
 	return err
 }
 
-// send signs and sends a message. may says what the key must be allowed to do.
-func (u *updater) send(ctx context.Context, m *dns.Msg, may string) (*dns.Msg, error) {
+// send signs and sends a message. permission says what the key must be allowed to do.
+func (u *updater) send(ctx context.Context, m *dns.Msg, permission string) (*dns.Msg, error) {
 	const clockSkew = 300 // seconds, as RFC 8945 recommends
 	m.SetTsig(u.keyName, u.algorithm, clockSkew, time.Now().Unix())
 	client := &dns.Client{Net: "tcp", Timeout: lookupTimeout, TsigSecret: map[string]string{u.keyName: u.secret}}
 	reply, err := exchange(ctx, client, m, u.server)
 	if reply != nil && reply.Rcode != dns.RcodeSuccess && reply.Rcode != dns.RcodeNameError {
 		return nil, fmt.Errorf("%s answered %s. Check the key, and that it may %s", u.server,
-			dns.RcodeToString[reply.Rcode], may)
+			dns.RcodeToString[reply.Rcode], permission)
 	}
 	return reply, err
 }

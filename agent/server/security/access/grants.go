@@ -107,7 +107,7 @@ func (s *Service) RevokeRoles(ctx context.Context, r api.RevokeRequest, w api.Wr
 	}
 	var own, held []string
 	if r.Role == "" && r.Namespace == "" {
-		own, held = s.signOnsOf(r.Who)
+		own, held = s.signOnSubjects(r.Who)
 	}
 	if len(held) > 0 {
 		w.RequestID = "" // A retry finds other subjects, and does no harm.

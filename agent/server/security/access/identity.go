@@ -52,10 +52,10 @@ func (s *Service) grantsOf(c api.Caller) []api.Grant {
 	return nil
 }
 
-// signOnsOf returns the subjects that belong to a person who uses single sign-on. own has those of the person's tokens.
-// held has those of the grants that the person may have used. Nothing records earlier sign-ins, so held covers each
-// grant of the provider that doesn't name somebody else. Both are empty unless who names such a person.
-func (s *Service) signOnsOf(who string) (own, held []string) {
+// signOnSubjects returns the subjects that belong to a person who uses single sign-on. own has those of the person's
+// tokens. held has those of the grants that the person may have used. Nothing records earlier sign-ins, so held covers
+// each grant of the provider that doesn't name somebody else. Both are empty unless who names such a person.
+func (s *Service) signOnSubjects(who string) (own, held []string) {
 	snapshot := s.replica.Snapshot()
 	person, err := api.ParseClaimSet(who)
 	// An unknown provider is no error. A removed provider may be added again, together with its sign-ins.

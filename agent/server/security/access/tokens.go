@@ -120,7 +120,7 @@ func (s *Service) RevokeTokens(_ context.Context, nameOrID string, w api.WriteMe
 	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
-	own, held := s.signOnsOf(nameOrID)
+	own, held := s.signOnSubjects(nameOrID)
 	found := SelectTokens(s.replica.Snapshot(), s.replica.Time(), func(t api.Token) bool {
 		named := t.Name == nameOrID || t.Subject() == nameOrID
 		hasIDPrefix := len(nameOrID) >= minTokenIDPrefix && strings.HasPrefix(t.ID, nameOrID)
@@ -146,7 +146,7 @@ func (s *Service) RevokeTokens(_ context.Context, nameOrID string, w api.WriteMe
 		command.ID = found[0].ID
 		found = found[:1]
 	}
-	held = append(held, heldWith(found)...)
+	held = append(held, grantSubjectsOf(found)...)
 	command.Held = slices.Compact(slices.Sorted(slices.Values(held)))
 	w = auditlog.About(w, found[0].Holder(), auditlog.Fields("id", command.ID))
 	if _, err := s.replica.Apply(command, replica.UserOrigin(w)); err != nil {
@@ -155,8 +155,8 @@ func (s *Service) RevokeTokens(_ context.Context, nameOrID string, w api.WriteMe
 	return found, nil
 }
 
-// heldWith returns the subjects whose grants could be used with the tokens.
-func heldWith(tokens []api.Token) (subjects []string) {
+// grantSubjectsOf returns the subjects whose grants could be used with the tokens.
+func grantSubjectsOf(tokens []api.Token) (subjects []string) {
 	for _, t := range tokens {
 		if t.Kind != api.TokenInvitation && t.Kind != api.TokenCode {
 			subjects = append(subjects, t.Subject())

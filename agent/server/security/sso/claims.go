@@ -92,9 +92,9 @@ func (p Provider) nameOf(c claims) string {
 	return set.String()
 }
 
-// noGrant tells the holder which grant to ask for. It only quotes their own claims, because any stranger with a valid
-// ID token can see the error.
-func (p Provider) noGrant(c claims) error {
+// noGrantError tells the holder which grant to ask for. It only quotes their own claims, because any stranger with a
+// valid ID token can see the error.
+func (p Provider) noGrantError(c claims) error {
 	name := p.nameOf(c)
 	if !p.forPipelines() {
 		orGroups := ""
@@ -103,7 +103,7 @@ func (p Provider) noGrant(c claims) error {
 		}
 		return api.Errorf(api.CodeForbidden,
 			"no grant matches %s%s. Ask an administrator to run 'cube access grant %s viewer'%s",
-			name, c.gaps(), name, orGroups)
+			name, c.missingClaimsHint(), name, orGroups)
 	}
 	gitHubClaims := []string{"repository_id", "ref", "event_name"}
 	gitLabClaims := []string{"project_id", "ref_path"}
@@ -125,8 +125,8 @@ func (p Provider) noGrant(c claims) error {
 		name, suggested)
 }
 
-// gaps says what a person's ID token lacks for the usual grants, as the end of a sentence.
-func (c claims) gaps() string {
+// missingClaimsHint says what a person's ID token lacks for the usual grants, as the end of a sentence.
+func (c claims) missingClaimsHint() string {
 	var gaps []string
 	switch email := c["email"].(type) {
 	case nil:
@@ -150,8 +150,8 @@ const (
 	// singleClaims are known never to be lists. Neither are the ownerClaims.
 	singleClaims = `iss azp email email_verified hd tid oid ref ref_type ref_path ref_protected event_name environment
 		workflow workflow_ref job_workflow_ref actor pipeline_source`
-	// passingClaims have a new value in each token.
-	passingClaims = `nonce jti exp iat nbf at_hash c_hash`
+	// perTokenClaims have a new value in each token.
+	perTokenClaims = `nonce jti exp iat nbf at_hash c_hash`
 	// objectClaims hold other claims.
 	objectClaims = `address realm_access resource_access`
 	// ownerClaims name a repository or its owner at GitHub, GitLab, Buildkite and CircleCI.
@@ -174,16 +174,16 @@ func (p Provider) checkPossible(set api.ClaimSet) error {
 }
 
 func (p Provider) whyImpossible(c api.Claim, all []api.Claim) string {
-	among := func(names string) bool { return slices.Contains(strings.Fields(names), c.Name) }
+	nameIsIn := func(names string) bool { return slices.Contains(strings.Fields(names), c.Name) }
 	contradicts := func(o api.Claim) bool { return o.Name == c.Name && o.Value != c.Value }
-	unverifies := func(o api.Claim) bool { return o.Name == "email_verified" && o.Value != "true" }
+	requiresUnverifiedEmail := func(o api.Claim) bool { return o.Name == "email_verified" && o.Value != "true" }
 	nested := strings.Contains(c.Name, ".") && !strings.ContainsAny(c.Name, ":/") // Some names are URLs.
 	switch {
-	case nested || among(objectClaims):
+	case nested || nameIsIn(objectClaims):
 		return "Cube doesn't read nested claims: have the provider put the value into a plain claim, such as groups"
-	case among(passingClaims):
+	case nameIsIn(perTokenClaims):
 		return c.Name + " is different in each ID token: leave it out"
-	case among(singleClaims+" "+ownerClaims) && slices.ContainsFunc(all, contradicts):
+	case nameIsIn(singleClaims+" "+ownerClaims) && slices.ContainsFunc(all, contradicts):
 		return "an ID token has only one " + c.Name + ": make a grant for each"
 	case c.Name == "iss" && c.Value != p.Issuer:
 		return "the provider's issuer is " + p.Issuer + ": leave out iss"
@@ -191,7 +191,7 @@ func (p Provider) whyImpossible(c api.Claim, all []api.Claim) string {
 		return "email is compared as a whole: use a full address"
 	case c.Name == "email" && c.Value != strings.TrimSpace(c.Value):
 		return "there is a space around the address: remove it"
-	case c.Name == "email" && slices.ContainsFunc(all, unverifies):
+	case c.Name == "email" && slices.ContainsFunc(all, requiresUnverifiedEmail):
 		return "only verified addresses count: use sub"
 	}
 	return ""

@@ -157,7 +157,7 @@ func (s *Service) issue(ctx context.Context, p Provider, c claims, kind api.Toke
 		return nil, api.Errorf(api.CodeForbidden, "the grant for %s was made when provider %q had another issuer or purpose. Ask an administrator to grant the role again", suspended, p.Name)
 	}
 	if len(matched) == 0 {
-		return nil, p.noGrant(c)
+		return nil, p.noGrantError(c)
 	}
 	recentTokens := s.issued.Add(id.Subject, time.Now())
 	if recentTokens > tokensPerMinute {

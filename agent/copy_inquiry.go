@@ -24,16 +24,17 @@ import (
 // two lost packets.
 const inquiryDialTimeout = 3500 * time.Millisecond
 
-// inquiry asks the servers whether this machine is a copy. It is one if they know a machine that has the same identity,
-// another address and a newer generation.
-type inquiry struct {
+// copyInquiry asks the servers whether this machine is a copy. It is one if they know a machine that has the same
+// identity, another address and a newer generation.
+type copyInquiry struct {
 	callers  sync.Map // the addresses of servers that have asked this one, as netip.Addr
 	answered bool     // a server has answered in the last round
 }
 
-// ask queries every server that it can find, once for each role. It records each answer in that role's generation
-// counter, and returns the set of statuses. waiting tells the servers that the machine already knows that it is a copy.
-func (q *inquiry) ask(ctx context.Context, cfg config.Config, roles []checkedRole,
+// queryServers queries every server that it can find, once for each role. It records each answer in that role's
+// generation counter, and returns the set of statuses. waiting tells the servers that the machine already knows that it
+// is a copy.
+func (q *copyInquiry) queryServers(ctx context.Context, cfg config.Config, roles []checkedRole,
 	waiting bool) map[generation.Status]bool {
 	dial := func(ctx context.Context, addr string) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, inquiryDialTimeout)
@@ -46,7 +47,7 @@ func (q *inquiry) ask(ctx context.Context, cfg config.Config, roles []checkedRol
 		mu    sync.Mutex
 		found = map[generation.Status]bool{} // guarded by mu
 	)
-	askServer := func(addr string) {
+	queryAllRoles := func(addr string) {
 		if _, again := asked.LoadOrStore(addr, true); again {
 			return
 		}
@@ -62,13 +63,13 @@ func (q *inquiry) ask(ctx context.Context, cfg config.Config, roles []checkedRol
 			})
 		}
 	}
-	for _, contact := range q.contacts(cfg, roles) {
+	for _, member := range q.gossipAddresses(cfg, roles) {
 		all.Go(func() {
-			for _, ip := range gossip.Resolve(ctx, []string{contact}) {
-				askServer(netip.AddrPortFrom(ip, config.DefaultRPCPort).String())
+			for _, ip := range gossip.Resolve(ctx, []string{member}) {
+				queryAllRoles(netip.AddrPortFrom(ip, config.DefaultRPCPort).String())
 			}
-			for _, addr := range gossip.ServersKnownTo(ctx, dial, contact) {
-				askServer(addr)
+			for _, addr := range gossip.ServersKnownTo(ctx, dial, member) {
+				queryAllRoles(addr)
 			}
 		})
 	}
@@ -93,20 +94,20 @@ func (r checkedRole) query(ctx context.Context, dial func(context.Context, strin
 	return answer.Status
 }
 
-// contacts returns the addresses at which there may be members. It includes this machine's previous addresses: if the
-// machine is a copy, its original may be the only server. If it has only moved, those addresses time out. So they are
-// left out once a server has answered.
-func (q *inquiry) contacts(cfg config.Config, roles []checkedRole) []string {
-	contacts := append([]string(nil), cfg.Join...)
+// gossipAddresses returns the addresses at which there may be members. It includes this machine's previous addresses:
+// if the machine is a copy, its original may be the only server. If it has only moved, those addresses time out. So
+// they are left out once a server has answered.
+func (q *copyInquiry) gossipAddresses(cfg config.Config, roles []checkedRole) []string {
+	addresses := append([]string(nil), cfg.Join...)
 	add := func(ip netip.Addr) {
 		if ip.IsValid() {
-			contacts = append(contacts, ip.String())
+			addresses = append(addresses, ip.String())
 		}
 	}
 	for _, r := range roles {
 		dir := filepath.Join(cfg.DataDir, string(r.role))
 		cache := peerCache{path: filepath.Join(dir, serversFile)}
-		contacts = append(contacts, cache.load()...)
+		addresses = append(addresses, cache.load()...)
 		if q.answered {
 			continue
 		}
@@ -120,12 +121,12 @@ func (q *inquiry) contacts(cfg config.Config, roles []checkedRole) []string {
 	for ip := range q.callers.Range {
 		add(ip.(netip.Addr))
 	}
-	return contacts
+	return addresses
 }
 
 // answerOthers answers queries from this server's table until stop is called. Servers that have all moved would
 // otherwise wait for each other.
-func (q *inquiry) answerOthers(ctx context.Context, cfg config.Config,
+func (q *copyInquiry) answerOthers(ctx context.Context, cfg config.Config,
 	credentials *identity.Credentials) (stop func(), err error) {
 	listener, _, err := listen(cfg.Network, cfg.Bind, config.DefaultRPCPort, false)
 	if err != nil {
@@ -157,7 +158,8 @@ func (q *inquiry) answerOthers(ctx context.Context, cfg config.Config,
 	}, nil
 }
 
-func (q *inquiry) answer(ctx context.Context, conn *identity.Conn, own *identity.Credentials, table *generation.Table) {
+func (q *copyInquiry) answer(ctx context.Context, conn *identity.Conn, own *identity.Credentials,
+	table *generation.Table) {
 	key := generation.KeyOf(conn.Peer)
 	wrongProtocol := conn.Protocol != identity.ProtocolGeneration
 	if wrongProtocol || key == generation.KeyOf(own.Self()) {
