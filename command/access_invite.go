@@ -72,7 +72,8 @@ func printEarlierTokens(s *cli.Session, f cli.Format, t *api.IssuedToken) {
 	}
 }
 
-// noteIfPrivate follows a command that names a server. Behind NAT, a single server doesn't know its public address.
+// noteIfPrivate prints a note if the server's address is private. Behind NAT, a single server doesn't know its public
+// address.
 func noteIfPrivate(s *cli.Session, server string) {
 	if at, _ := netip.ParseAddrPort(server); at.Addr().IsPrivate() {
 		fmt.Fprintf(s.Stderr, "From another network, replace %s with the server's public address\n", at.Addr())

@@ -24,13 +24,13 @@ Lists all grants. On each server, root and the user who started the agent are ad
 			declareGrantNamespace(f, &namespace, "Only list grants that apply to this `namespace`.")
 			read.Declare(f)
 		},
-		Run: cli.ReadAndShow(&read, "listing grants", func(ctx context.Context, s *cli.Session, c api.Cluster,
-			_ []string) ([]api.Grant, error) {
-			all, err := cli.Query(ctx, s, &read, c.ListGrants)
-			return slices.DeleteFunc(all, func(g api.Grant) bool {
-				return namespace != "" && !g.Allows(api.CapRead, namespace)
-			}), err
-		}, printGrants),
+		Run: cli.ReadAndShow(&read, "listing grants",
+			func(ctx context.Context, s *cli.Session, c api.Cluster, _ []string) ([]api.Grant, error) {
+				all, err := cli.Query(ctx, s, &read, c.ListGrants)
+				return slices.DeleteFunc(all, func(g api.Grant) bool {
+					return namespace != "" && !g.Allows(api.CapRead, namespace)
+				}), err
+			}, printGrants),
 	}
 }
 

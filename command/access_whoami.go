@@ -16,10 +16,10 @@ func newAccessWhoAmI(m *cli.Meta) *cli.Command {
 		Description: "Shows your user name in the cluster and your roles.",
 		Example:     "$ cube access whoami",
 		Flags:       read.DeclareData,
-		Run: cli.ReadAndShow(&read, "checking your identity", func(ctx context.Context, _ *cli.Session, c api.Cluster,
-			_ []string) (*api.CallerInfo, error) {
-			return c.WhoAmI(ctx)
-		}, printCaller),
+		Run: cli.ReadAndShow(&read, "checking your identity",
+			func(ctx context.Context, _ *cli.Session, c api.Cluster, _ []string) (*api.CallerInfo, error) {
+				return c.WhoAmI(ctx)
+			}, printCaller),
 	}
 }
 

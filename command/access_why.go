@@ -12,18 +12,18 @@ func newAccessWhy(m *cli.Meta) *cli.Command {
 	var read cli.ReadFlags
 	var q api.AccessQuery
 	allowed := false
-	ask := cli.ReadAndShow(&read, "checking access", func(ctx context.Context, _ *cli.Session, c api.Cluster,
-		_ []string) (*api.AccessDecision, error) {
-		d, err := c.ExplainAccess(ctx, q)
-		allowed = err == nil && d.Allowed
-		return d, err
-	}, func(s *cli.Session, _ cli.Format, d *api.AccessDecision) {
-		answer := "no: "
-		if d.Allowed {
-			answer = "yes: "
-		}
-		s.Print(answer + cli.Printable(d.Reason) + "\n")
-	})
+	ask := cli.ReadAndShow(&read, "checking access",
+		func(ctx context.Context, _ *cli.Session, c api.Cluster, _ []string) (*api.AccessDecision, error) {
+			d, err := c.ExplainAccess(ctx, q)
+			allowed = err == nil && d.Allowed
+			return d, err
+		}, func(s *cli.Session, _ cli.Format, d *api.AccessDecision) {
+			answer := "no: "
+			if d.Allowed {
+				answer = "yes: "
+			}
+			s.Print(answer + cli.Printable(d.Reason) + "\n")
+		})
 	return &cli.Command{
 		Meta: m, Name: "access why", Args: "<who> <capability> [<name>]", Min: 2, Max: 3,
 		Synopsis: "Check whether a user or token has access",

@@ -93,12 +93,13 @@ $ cube agent -check -config /etc/cube`,
 			banner(s, a)
 			ctx, stop := s.Interrupt(ctx)
 			defer stop()
-			silence := context.AfterFunc(ctx, func() {
+			cancelStopMessage := context.AfterFunc(ctx, func() {
 				fmt.Fprintln(s.Stdout, "==> "+stopMessage(cfg))
 				stop() // Restore default signal handling so that a second Ctrl-C kills the process.
 			})
-			defer silence()
-			defer trimHeap(ctx)()
+			defer cancelStopMessage()
+			stopTrimming := trimHeap(ctx)
+			defer stopTrimming()
 			return runAgent(ctx, s, a, cfg, log, hangups)
 		},
 	}
@@ -110,13 +111,13 @@ func ensureHome() {
 	if home := os.Getenv("HOME"); home != "" && home != "/" {
 		return
 	}
-	if u, err := osuser.Current(); err == nil { // A user without an entry has no home.
-		_ = os.Setenv("HOME", u.HomeDir) // It only fails for a NUL.
+	if u, err := osuser.Current(); err == nil { // This fails for a user who is not in /etc/passwd.
+		_ = os.Setenv("HOME", u.HomeDir) // This only fails if the value contains a NUL byte.
 	}
 }
 
-// runAgent runs the agent until ctx is done, and replaces it whenever the machine's address changes. A machine that
-// turns out to be a copy waits in between.
+// runAgent runs the agent until ctx is done, and replaces it whenever the machine's address changes. Before each
+// restart, it checks whether this machine is a copy of another one. A copy waits in that check.
 func runAgent(ctx context.Context, s *cli.Session, a *agent.Agent, cfg config.Config, log io.Writer,
 	hangups <-chan os.Signal) error {
 	for {

@@ -41,15 +41,14 @@ func (f *agentFlags) config(getenv func(string) string) (config.Config, error) {
 	if f.cfg.Server.BootstrapExpect != 0 {
 		cfg.Server.BootstrapExpect = f.cfg.Server.BootstrapExpect
 	}
-	for _, s := range []struct{ to, from *string }{
-		{&cfg.Bind, &f.cfg.Bind}, {&cfg.Advertise, &f.cfg.Advertise}, {&cfg.HTTP, &f.cfg.HTTP},
-		{&cfg.Name, &f.cfg.Name}, {&cfg.InviteFile, &f.cfg.InviteFile},
-		{&cfg.Datacenter, &f.cfg.Datacenter}, {&cfg.DataDir, &f.cfg.DataDir}, {&cfg.LogLevel, &f.cfg.LogLevel},
-	} {
-		if *s.from != "" {
-			*s.to = *s.from
-		}
-	}
+	cfg.Bind = cmp.Or(f.cfg.Bind, cfg.Bind)
+	cfg.Advertise = cmp.Or(f.cfg.Advertise, cfg.Advertise)
+	cfg.HTTP = cmp.Or(f.cfg.HTTP, cfg.HTTP)
+	cfg.Name = cmp.Or(f.cfg.Name, cfg.Name)
+	cfg.InviteFile = cmp.Or(f.cfg.InviteFile, cfg.InviteFile)
+	cfg.Datacenter = cmp.Or(f.cfg.Datacenter, cfg.Datacenter)
+	cfg.DataDir = cmp.Or(f.cfg.DataDir, cfg.DataDir)
+	cfg.LogLevel = cmp.Or(f.cfg.LogLevel, cfg.LogLevel)
 	invitation, err := f.invitation(getenv)
 	cfg.Invitation = cmp.Or(invitation, cfg.Invitation)
 	return cfg, err

@@ -74,7 +74,8 @@ func listAllocations(ctx context.Context, s *cli.Session, cluster api.Cluster, r
 	f := read.Format(s)
 	t := cli.NewTable("ID", "Instance", "Node", "Version", "Desired", "Status", "Restarts", "Age")
 	t.ColorColumn(5, s.Style.State)
-	t.NoTruncate, t.Optional = []string{"Instance"}, []string{"Desired", "Version", "Age", "Restarts"}
+	t.NoTruncate = []string{"Instance"}
+	t.Optional = []string{"Desired", "Version", "Age", "Restarts"}
 	for _, a := range allocs {
 		t.Add(f.ID(a.ID), a.Name, a.NodeName, strconv.FormatUint(a.JobVersion, 10), a.Desired.String(),
 			show.StatusOf(a), strconv.Itoa(a.Restarts), f.Ago(a.CreatedAt))
@@ -145,10 +146,9 @@ func printAllocation(s *cli.Session, f cli.Format, report *allocationReport, use
 	}
 	printOthers(s, f, a, report.Others)
 	if a.Restarts > 0 {
-		s.Print("\n" +
-			s.Style.Paint(cli.Faint,
-				"Restarted "+cli.CountOf(a.Restarts,
-					"time")+". 'cube logs -alloc "+f.ID(a.ID)+"' also shows the logs of earlier runs") + "\n")
+		hint := "Restarted " + cli.CountOf(a.Restarts, "time") +
+			". 'cube logs -alloc " + f.ID(a.ID) + "' also shows the logs of earlier runs"
+		s.Print("\n" + s.Style.Paint(cli.Faint, hint) + "\n")
 	}
 }
 

@@ -87,7 +87,8 @@ func printAudit(s *cli.Session, f cli.Format, entries []api.AuditEntry) {
 	}
 	t := cli.NewTable("Entry", "Time", "Who", "From", "Action", "Object", "Result", "Detail")
 	t.Blank = "-"
-	t.NoTruncate, t.Optional = []string{"Entry", "Time", "Action", "Result"}, []string{"From", "Entry"}
+	t.NoTruncate = []string{"Entry", "Time", "Action", "Result"}
+	t.Optional = []string{"From", "Entry"}
 	for _, e := range entries {
 		number, result := strconv.FormatUint(e.Seq, 10), string(e.Result)
 		if e.Result == api.AuditDenied {

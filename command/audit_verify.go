@@ -10,15 +10,16 @@ import (
 
 func newAuditVerify(m *cli.Meta) *cli.Command {
 	var read cli.ReadFlags
-	var code cli.ExitCode
-	verify := cli.ReadAndShow(&read, "verifying the audit log", func(ctx context.Context, _ *cli.Session, c api.Cluster,
-		_ []string) (*api.AuditVerification, error) {
+	var exitCode cli.ExitCode // set by fetch
+	fetch := func(ctx context.Context, _ *cli.Session, c api.Cluster, _ []string) (*api.AuditVerification, error) {
 		v, err := c.VerifyAudit(ctx)
-		if err == nil {
-			code = auditExitCode(v)
+		if err != nil {
+			return v, err
 		}
-		return v, err
-	}, printAuditVerification)
+		exitCode = auditExitCode(v)
+		return v, nil
+	}
+	verify := cli.ReadAndShow(&read, "verifying the audit log", fetch, printAuditVerification)
 	return &cli.Command{
 		Meta: m, Name: "audit verify",
 		Synopsis: "Check the audit log for tampering",
@@ -33,7 +34,7 @@ The exit code is 0 if all copies are intact, 2 if a copy is damaged, and 1 if a 
 			if err := verify(ctx, s, args); err != nil {
 				return err
 			}
-			return code
+			return exitCode
 		},
 	}
 }

@@ -33,7 +33,8 @@ func printCertificates(s *cli.Session, f cli.Format, all []*api.Certificate) {
 		return
 	}
 	t := cli.NewTable("Name", "Hosts", "Expires", "Issuer", "Secrets", "Used By")
-	t.NoTruncate, t.Optional = []string{"Name"}, []string{"Issuer", "Secrets"}
+	t.NoTruncate = []string{"Name"}
+	t.Optional = []string{"Issuer", "Secrets"}
 	problems := ""
 	for _, c := range all {
 		secrets := strings.Join(slices.Compact([]string{c.ChainSecret, c.KeySecret}), ", ")

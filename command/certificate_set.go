@@ -70,10 +70,14 @@ type certificateSource struct {
 }
 
 func (c *certificateSource) request() (r api.CertificateRequest, err error) {
+	bothSecrets := c.ChainSecret != "" && c.KeySecret != ""
+	noSecrets := c.ChainSecret == "" && c.KeySecret == ""
+	bothFiles := c.chainFile != "" && c.keyFile != ""
+	noFiles := c.chainFile == "" && c.keyFile == ""
 	switch {
-	case c.ChainSecret != "" && c.KeySecret != "" && c.chainFile+c.keyFile == "":
+	case bothSecrets && noFiles:
 		r.CertificateSecrets = c.CertificateSecrets
-	case c.chainFile != "" && c.keyFile != "" && c.ChainSecret+c.KeySecret == "":
+	case bothFiles && noSecrets:
 		r.Chain, err = readPEMFile(c.chainFile)
 		if err == nil {
 			r.Key, err = readPEMFile(c.keyFile)

@@ -39,18 +39,27 @@ func printCluster(s *cli.Session, f cli.Format, c *api.ClusterStatus) {
 	b.Add("Leader", "%s", c.Leader)
 	b.Add("Servers", "%s", serversLine(c))
 	b.Add("Nodes", "%s", nodesLine(&c.Nodes))
-	b.Add("Jobs", "%s",
-		countsText([]labeledCount{{c.Jobs.Running, "running"}, {c.Jobs.Starting, "starting"},
-			{c.Jobs.Pending, "pending"},
-			{c.Jobs.Degraded, "degraded"}, {c.Jobs.Unhealthy, "unhealthy"},
-			{c.Jobs.Updating, "updating"}, {c.Jobs.UpdateStuck, "with a stuck update"},
-			{c.Jobs.UpdateFailed, "with a failed update"},
-			{c.Jobs.Failed, "failed"}, {c.Jobs.Complete, "complete"}, {c.Jobs.Waiting, "waiting"},
-			{c.Jobs.Stopped, "stopped"}}))
-	b.Add("Instances", "%s",
-		countsText([]labeledCount{{c.Phases.Running, "running"}, {c.Phases.Unknown, "unknown"},
-			{c.Phases.Preparing + c.Phases.Pending, "starting or restarting"},
-			{c.Phases.Queued, "queued or not placed"}, {c.Phases.Failed, "failed"}}))
+	b.Add("Jobs", "%s", countsText([]labeledCount{
+		{c.Jobs.Running, "running"},
+		{c.Jobs.Starting, "starting"},
+		{c.Jobs.Pending, "pending"},
+		{c.Jobs.Degraded, "degraded"},
+		{c.Jobs.Unhealthy, "unhealthy"},
+		{c.Jobs.Updating, "updating"},
+		{c.Jobs.UpdateStuck, "with a stuck update"},
+		{c.Jobs.UpdateFailed, "with a failed update"},
+		{c.Jobs.Failed, "failed"},
+		{c.Jobs.Complete, "complete"},
+		{c.Jobs.Waiting, "waiting"},
+		{c.Jobs.Stopped, "stopped"},
+	}))
+	b.Add("Instances", "%s", countsText([]labeledCount{
+		{c.Phases.Running, "running"},
+		{c.Phases.Unknown, "unknown"},
+		{c.Phases.Preparing + c.Phases.Pending, "starting or restarting"},
+		{c.Phases.Queued, "queued or not placed"},
+		{c.Phases.Failed, "failed"},
+	}))
 	for _, t := range c.Backups {
 		b.Add("Backup", "%s", backupLine(f, t))
 	}
@@ -99,7 +108,8 @@ func printServers(s *cli.Session, f cli.Format, c *api.ClusterStatus) {
 	s.Section("Servers")
 	t := cli.NewTable("Name", "Address", "Voter", "Leader", "Status", "Behind", "Version")
 	t.ColorColumn(4, s.Style.State)
-	t.NoTruncate, t.Optional = []string{"Address"}, []string{"Version"}
+	t.NoTruncate = []string{"Address"}
+	t.Optional = []string{"Version"}
 	t.Blank = "-"
 	for i := range c.Servers {
 		server := &c.Servers[i]
@@ -147,9 +157,13 @@ func backupLine(f cli.Format, t api.BackupTarget) string {
 }
 
 func nodesLine(n *api.NodeCounts) string {
-	line := countsText([]labeledCount{{n.Ready, "ready"}, {n.Ineligible, "ineligible"},
+	line := countsText([]labeledCount{
+		{n.Ready, "ready"},
+		{n.Ineligible, "ineligible"},
 		{n.Initializing, "initializing"},
-		{n.Unhealthy, "unhealthy"}, {n.Down, "down"}})
+		{n.Unhealthy, "unhealthy"},
+		{n.Down, "down"},
+	})
 	if n.Disconnected > 0 {
 		line += fmt.Sprintf(" (%d disconnected)", n.Disconnected)
 	}

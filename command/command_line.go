@@ -63,7 +63,11 @@ func (l *commandLine) setFlag(arg string) bool {
 // nameLength returns the number of leading words that make up a command name. The first word is always included.
 func nameLength(commands map[string]cli.Runner, words []string) int {
 	n := 1
-	for n < len(words) && !strings.Contains(words[n], " ") && commands[strings.Join(words[:n+1], " ")] != nil {
+	for n < len(words) {
+		longerName := strings.Join(words[:n+1], " ")
+		if strings.Contains(words[n], " ") || commands[longerName] == nil {
+			break
+		}
 		n++
 	}
 	return n

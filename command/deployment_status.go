@@ -22,10 +22,10 @@ Shows the progress of a deployment for each task, what it is waiting for, and wh
 		Flags:   read.Declare,
 		Run: cli.ReadAndShow(&read, "reading deployment %q",
 			func(ctx context.Context, s *cli.Session, c api.Cluster, args []string) (*api.DeploymentView, error) {
-				return cli.Query(ctx, s, &read, func(ctx context.Context, q api.Query) (*api.DeploymentView,
-					api.ReadMeta, error) {
-					return c.Deployment(ctx, args[0], q)
-				})
+				return cli.Query(ctx, s, &read,
+					func(ctx context.Context, q api.Query) (*api.DeploymentView, api.ReadMeta, error) {
+						return c.Deployment(ctx, args[0], q)
+					})
 			}, printDeployment),
 	}
 }

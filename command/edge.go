@@ -6,7 +6,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"slices"
 
 	"cube/agent"
 	"cube/command/cli"
@@ -54,10 +53,10 @@ $ cube edge stop -data-dir /var/lib/cube`,
 }
 
 func (c edgeCommand) Execute(args []string) int {
-	if slices.Index(args, "run") == 0 {
+	if len(args) > 0 && args[0] == "run" {
 		return agent.ServeEdge()
 	}
-	if slices.Index(args, "tunnel") == 0 {
+	if len(args) > 0 && args[0] == "tunnel" {
 		return agent.ServeTunnel(args[1:])
 	}
 	return c.Command.Execute(args)

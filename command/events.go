@@ -145,7 +145,8 @@ func (o *eventFlags) show(ctx context.Context, s *cli.Session, cluster api.Clust
 func (o *eventFlags) print(s *cli.Session, b api.EventBatch) error {
 	var out strings.Builder
 	for _, e := range b.Events {
-		line, err := eventLine(e, s.Now(), o.verbose), error(nil)
+		line := eventLine(e, s.Now(), o.verbose)
+		var err error
 		if o.json {
 			line, err = cli.WriteJSON(e, "")
 		}

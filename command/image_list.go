@@ -37,7 +37,8 @@ func printImages(s *cli.Session, f cli.Format, all []*api.ImageView) {
 		return
 	}
 	t := cli.NewTable("Image", "Digest", "Namespace", "Arch", "Size", "Pushed", "By", "Used By")
-	t.NoTruncate, t.Optional = []string{"Image", "Digest"}, []string{"By", "Arch"}
+	t.NoTruncate = []string{"Image", "Digest"}
+	t.Optional = []string{"By", "Arch"}
 	for _, i := range all {
 		digest := api.ShortDigest(i.Digest())
 		if f.Verbose {

@@ -85,7 +85,8 @@ func keepLogin(ctx context.Context, s *cli.Session, login cli.SavedLogin, token 
 	if err != nil {
 		return err
 	}
-	if err := s.SaveLogins(slices.Insert(cli.WithoutLogin(logins, login.Cluster), 0, login)); err != nil {
+	others := cli.WithoutLogin(logins, login.Cluster)
+	if err := s.SaveLogins(slices.Insert(others, 0, login)); err != nil {
 		return err
 	}
 	fmt.Fprintf(s.Stdout, "Logged in to %s as %s (%s)\n", login.Address, cli.Printable(token.Name),

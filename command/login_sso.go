@@ -158,8 +158,9 @@ func onlyProvider(ctx context.Context, cluster api.SSO) (string, error) {
 	return names[0], nil
 }
 
-// awaitCallback returns the URL of the first request with the given state. Any web page can send others. A link can be
-// seen in a list of processes, so on Linux, the request must also come from one of the given user IDs.
+// awaitCallback returns the URL of the first request with the given state. It refuses other requests, because any web
+// page can send them. Other users may see the state in a list of processes. So on Linux, the request must also come
+// from one of the given user IDs.
 func awaitCallback(ctx context.Context, l net.Listener, state string, users []string) (string, error) {
 	callbacks := make(chan string, 1)
 	server := &http.Server{ReadHeaderTimeout: 5 * time.Second}

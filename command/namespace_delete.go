@@ -117,9 +117,13 @@ func findPreview(all []*api.Namespace, selected, name string) (string, error) {
 }
 
 func awaitDeletion(ctx context.Context, s *cli.Session, cluster api.Cluster, name string) error {
-	const patience = 10 * time.Minute // An instance may take minutes to stop.
+	const timeout = 10 * time.Minute // An instance may take minutes to stop.
 	defer s.ShowWork(ctx, "deleting "+name)()
-	for start := s.Now(); s.Now().Sub(start) < patience && signal.Pause(ctx, time.Second/2); {
+	start := s.Now()
+	for s.Now().Sub(start) < timeout {
+		if !signal.Pause(ctx, time.Second/2) {
+			break
+		}
 		n, _, err := cluster.Namespace(ctx, name, api.Query{})
 		switch {
 		case api.CodeOf(err) == api.CodeNotFound, err == nil && !isBeingDeleted(n):

@@ -30,7 +30,8 @@ func printNamespaces(s *cli.Session, f cli.Format, all []*api.Namespace) {
 	if hasPreviews {
 		columns = append(columns, "Preview")
 	}
-	if slices.ContainsFunc(all, func(n *api.Namespace) bool { return len(n.HostJobs) > 0 }) {
+	hasHostJobs := slices.ContainsFunc(all, func(n *api.Namespace) bool { return len(n.HostJobs) > 0 })
+	if hasHostJobs {
 		columns = append(columns, "Host access")
 	}
 	t := cli.NewTable(columns...)
@@ -42,11 +43,10 @@ func printNamespaces(s *cli.Session, f cli.Format, all []*api.Namespace) {
 		} else if hasPreviews {
 			row = append(row, "no")
 		}
-		hostAccess := "no"
-		if len(n.HostJobs) > 0 {
-			hostAccess = "yes"
+		if hasHostJobs {
+			row = append(row, cli.YesNo(len(n.HostJobs) > 0))
 		}
-		t.Add(append(row, hostAccess)[:len(columns)]...)
+		t.Add(row...)
 	}
 	s.PrintTable(f, t)
 }

@@ -21,10 +21,10 @@ func newNamespaceStatus(m *cli.Meta) *cli.Command {
 		Flags:       read.Declare,
 		Run: cli.ReadAndShow(&read, "reading namespace %q",
 			func(ctx context.Context, s *cli.Session, c api.Cluster, args []string) (*api.Namespace, error) {
-				return cli.Query(ctx, s, &read, func(ctx context.Context, q api.Query) (*api.Namespace,
-					api.ReadMeta, error) {
-					return c.Namespace(ctx, args[0], q)
-				})
+				return cli.Query(ctx, s, &read,
+					func(ctx context.Context, q api.Query) (*api.Namespace, api.ReadMeta, error) {
+						return c.Namespace(ctx, args[0], q)
+					})
 			}, printNamespace),
 	}
 }
@@ -44,8 +44,9 @@ func printNamespace(s *cli.Session, _ cli.Format, n *api.Namespace) {
 	if n.Preview != nil {
 		b.Add("Preview", "%s", describePreview(s, n.Preview))
 	} else {
-		b.Add("Stored", "%s of %s", api.FormatMiB((n.StoredBytes+1<<20-1)>>20),
-			api.FormatMiB(n.Quota.StoredLimit(api.RootNamespace(n.Name))>>20))
+		storedMiB := (n.StoredBytes + 1<<20 - 1) >> 20 // rounded up
+		limitMiB := n.Quota.StoredLimit(api.RootNamespace(n.Name)) >> 20
+		b.Add("Stored", "%s of %s", api.FormatMiB(storedMiB), api.FormatMiB(limitMiB))
 	}
 	if limit := n.Quota.Previews; limit != nil {
 		b.Add("Previews", "up to %d, at *.%s", *limit, n.Quota.PreviewDomain)

@@ -70,7 +70,7 @@ func joinByHand(i *api.NewNodeInvitation) string {
 	if i.Edge {
 		line += " -edge"
 	}
-	if i.Remaining > 1 {
+	if i.Remaining > 1 { // The agent refuses a reusable invitation on its command line.
 		return cli.Printable("CUBE_INVITE=" + i.Invitation + " " + line)
 	}
 	return cli.Printable(line + " -invite " + i.Invitation)

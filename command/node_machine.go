@@ -58,8 +58,8 @@ func (m machine) describe() string {
 	return strings.Join(roles, " and ")
 }
 
-// listMachines includes the members of which only a key is known: servers that never became peers, and nodes that have
-// been offline for long.
+// listMachines returns all machines. It includes members that the cluster only knows by their key: servers that never
+// became peers, and nodes that have been offline for a long time.
 func listMachines(ctx context.Context, c api.Cluster, onlyServers bool) ([]machine, error) {
 	trust, _, err := c.TrustStatus(ctx, api.Query{})
 	if err != nil {
@@ -77,7 +77,8 @@ func listMachines(ctx context.Context, c api.Cluster, onlyServers bool) ([]machi
 		i := slices.IndexFunc(servers, func(p api.RaftPeer) bool { return p.ID == k.ID })
 		switch {
 		case i >= 0:
-			// A stopped server is removed without a question, and any node can rename it in gossip.
+			// Use the name that the server was accepted with. Any node can forge a name in gossip, and a stopped server
+			// is removed without confirmation.
 			servers[i].Name = k.Name
 		case k.Role == api.RoleServer:
 			servers = append(servers, api.RaftPeer{ID: k.ID, Name: k.Name})
@@ -108,11 +109,13 @@ func pairRoles(servers []api.RaftPeer, nodes []*api.NodeView, members []api.Memb
 	return all
 }
 
-// nodeOfServer returns nil if the server has no node, or if it is unclear which. The node must have the server's
-// address, which no other machine can register. Gossip only chooses among those nodes, because any member can forge it.
+// nodeOfServer returns the node on a server's machine. It returns nil if there is none, or if several could be it. The
+// node must have the server's address, which no other machine can register. Gossip only chooses among those nodes,
+// because any member can forge gossip.
 //
-// Gossip forgets dead agents, and a machine can also run two agents. Then the name must match, and both must be up or
-// down, because a replacement can have the same name and address.
+// Gossip may not pair them: it forgets dead agents, and a machine can run two agents. In that case, the names must
+// match. The server and the node must also both be up or both be down, because a replacement machine can have the same
+// name and address.
 func nodeOfServer(server api.RaftPeer, nodes []*api.NodeView, members []api.Member) *api.NodeView {
 	host, _, _ := net.SplitHostPort(server.Address) // A server that never became a peer has no address.
 	var found []*api.NodeView

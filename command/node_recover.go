@@ -16,8 +16,8 @@ import (
 	"cube/command/wait"
 )
 
-// machineRecovery is a run of 'cube node recover'. It only uses restores, releases and a removal, which the guard
-// judges like any others.
+// machineRecovery is a run of 'cube node recover'. It only sends ordinary restores, releases and a removal, so the
+// servers check them for data loss as usual.
 type machineRecovery struct {
 	read     cli.ReadFlags
 	onlyPlan bool
@@ -73,9 +73,11 @@ func (r *machineRecovery) run(ctx context.Context, s *cli.Session, c api.Cluster
 		}
 		ctx, stop := r.s.Interrupt(ctx)
 		defer stop()
-		if err := r.carryOut(ctx); ctx.Err() != nil {
+		err := r.carryOut(ctx)
+		if ctx.Err() != nil {
 			return fmt.Errorf("interrupted, but restores that have begun continue. To finish, run %s", r.retryCommand())
-		} else if err != nil {
+		}
+		if err != nil {
 			return err
 		}
 		if err := r.awaitDatabases(ctx); err != nil {
@@ -126,11 +128,11 @@ func (r *machineRecovery) fetchPlan(ctx context.Context, node string) (*api.Node
 
 // find gets the plan and the machine's roles. A machine that is only a server has an empty plan.
 func (r *machineRecovery) find(ctx context.Context, name string) error {
-	plan, noPlan := r.fetchPlan(ctx, name)
-	code := api.CodeOf(noPlan)
+	plan, planErr := r.fetchPlan(ctx, name)
+	code := api.CodeOf(planErr)
 	mayBeServer := code == api.CodeNotFound || code == api.CodeConflict
-	if noPlan != nil && !mayBeServer {
-		return noPlan
+	if planErr != nil && !mayBeServer {
+		return planErr
 	}
 	all, err := cli.Retry(ctx, r.s, cli.ServersAway, func() ([]machine, error) {
 		return listMachines(ctx, r.cluster, false)
@@ -138,7 +140,7 @@ func (r *machineRecovery) find(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	if noPlan == nil {
+	if planErr == nil {
 		r.plan = plan
 		if i := slices.IndexFunc(all, func(m machine) bool { return slices.Contains(m.ids(), plan.NodeID) }); i >= 0 {
 			r.machine = all[i]
@@ -148,7 +150,7 @@ func (r *machineRecovery) find(ctx context.Context, name string) error {
 	r.machine, err = chooseMachine(all, name, false)
 	switch {
 	case err != nil || r.machine.Server == nil:
-		return cmp.Or(err, noPlan)
+		return cmp.Or(err, planErr)
 	case r.machine.NodeView != nil: // The user has named its server.
 		r.plan, err = r.fetchPlan(ctx, r.machine.ID)
 		return err
@@ -269,7 +271,8 @@ func (r *machineRecovery) carryOut(ctx context.Context) error {
 	}
 	r.holdReleases(failures)
 	// The releases come last, so that their instances follow the restored volumes.
-	for i, err := range r.forEachStep(ctx, r.release) {
+	releaseErrs := r.forEachStep(ctx, r.release)
+	for i, err := range releaseErrs {
 		if step := &r.plan.Steps[i]; step.Releases() && err == nil {
 			r.monitor.Log(true, cli.Printable("Released volume "+step.Volume))
 		}
@@ -303,7 +306,8 @@ func (r *machineRecovery) holdReleases(failures []error) {
 	}
 }
 
-// refusedOutright returns the guard's refusal if no restore has begun. The machine may have shown a sign of life.
+// refusedOutright returns the first refusal for data loss, unless a restore has begun. The servers refuse, for example,
+// if the machine turns out to be running.
 func (r *machineRecovery) refusedOutright(failures []error) error {
 	i := slices.IndexFunc(failures, func(err error) bool { return api.CodeOf(err) == api.CodeDataLoss })
 	if i < 0 || slices.ContainsFunc(r.plan.Steps, func(s api.RecoveryStep) bool { return s.Move != nil }) {
@@ -312,8 +316,8 @@ func (r *machineRecovery) refusedOutright(failures []error) error {
 	return failures[i]
 }
 
-// forEachStep makes its first attempts at the same time, because for each one, the leader listens for seconds whether
-// the machine answers.
+// forEachStep calls do for each step, and returns the errors by step. The first attempts run concurrently, because the
+// leader waits several seconds in each one for the machine to answer. Retries run one at a time.
 func (r *machineRecovery) forEachStep(ctx context.Context,
 	do func(context.Context, *api.RecoveryStep, api.WriteMeta) error) []error {
 	const atOnce = 16
@@ -348,7 +352,8 @@ func (r *machineRecovery) startRestore(ctx context.Context, step *api.RecoverySt
 }
 
 func (r *machineRecovery) follow(ctx context.Context, move *api.VolumeMove) error {
-	if err := cmp.Or(wait.ForVolumeMove(ctx, r.monitor, r.cluster, move), ctx.Err()); err != nil {
+	waitErr := wait.ForVolumeMove(ctx, r.monitor, r.cluster, move)
+	if err := cmp.Or(waitErr, ctx.Err()); err != nil {
 		return err
 	}
 	if move.Failure != "" {
@@ -375,7 +380,8 @@ func (r *machineRecovery) releaseLocks(ctx context.Context) error {
 	return err
 }
 
-// noteRemaining blocks the steps that a new plan still has. That also proves that the machine hasn't come back.
+// noteRemaining blocks the steps that a new plan still has. Getting that plan also proves that the machine hasn't
+// come back.
 func (r *machineRecovery) noteRemaining(ctx context.Context, failures []error) error {
 	next, err := r.fetchPlan(ctx, r.plan.NodeID)
 	if api.CodeOf(err) == api.CodeNotFound {

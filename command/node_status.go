@@ -111,7 +111,7 @@ func printNodes(s *cli.Session, f cli.Format, nodes []*api.NodeView) {
 			notes = append(notes, cli.Printable(name+": another node has the same name. To remove this node, run 'cube node remove "+f.ID(n.ID)+"'"))
 		case n.Drain != nil:
 			notes = append(notes, cli.Printable(name+": "+show.DrainText(n.Drain, f.Now)))
-		case n.Ineligible && n.EligibilityBy+n.EligibilityReason != "":
+		case n.Ineligible && (n.EligibilityBy != "" || n.EligibilityReason != ""):
 			notes = append(notes, cli.Printable(name+": "+eligibilityText(f, n)))
 		}
 		for _, problem := range wording.NodeProblems(&n.Node, !n.Connected) {

@@ -42,19 +42,18 @@ func nodeDetail(ctx context.Context, s *cli.Session, cluster api.Cluster, read *
 	}
 	awaitUsage := show.ReadUsageAsync(ctx, s, cluster, api.UsageQuery{Nodes: []string{node.ID}, Stale: read.Stale})
 	report := nodeReport{NodeView: node}
-	report.Instances,
-		err = cli.Query(ctx, s, read, func(ctx context.Context, q api.Query) ([]*api.Allocation, api.ReadMeta, error) {
+	readInstances := func(ctx context.Context, q api.Query) ([]*api.Allocation, api.ReadMeta, error) {
 		return cluster.NodeAllocations(ctx, node.ID, q)
-	})
+	}
+	report.Instances, err = cli.Query(ctx, s, read, readInstances)
 	if err != nil {
 		return cli.Failed(err, "listing allocations on node %q", nameOrID)
 	}
 	if node.Drain.Active() {
-		report.Draining,
-			err = cli.Query(ctx, s, read,
-			func(ctx context.Context, q api.Query) (*api.DrainStatus, api.ReadMeta, error) {
-				return cluster.NodeDrain(ctx, node.ID, q)
-			})
+		readDrain := func(ctx context.Context, q api.Query) (*api.DrainStatus, api.ReadMeta, error) {
+			return cluster.NodeDrain(ctx, node.ID, q)
+		}
+		report.Draining, err = cli.Query(ctx, s, read, readDrain)
 		if err != nil {
 			return cli.Failed(err, "reading drain status for node %q", nameOrID)
 		}
@@ -170,10 +169,10 @@ func printResources(s *cli.Session, f cli.Format, n *api.NodeView, sum show.Usag
 		load = &api.NodeLoad{}
 	}
 	add := func(name string, format func(int64) string, share func(used, total int64) string, held, total int64,
-		used string, loaded, whole int64) {
+		used string, machineUsed, machineTotal int64) {
 		machine := ""
-		if whole > 0 {
-			machine = share(loaded, whole)
+		if machineTotal > 0 {
+			machine = share(machineUsed, machineTotal)
 		}
 		t.Add(name, format(total), cli.ReservedOf(format, held, total), used, machine)
 	}
@@ -194,21 +193,20 @@ func printResources(s *cli.Session, f cli.Format, n *api.NodeView, sum show.Usag
 // printNodeInstances lists the instances on a node. Terminal instances are only shown with -verbose, except for failed
 // instances that have not been replaced.
 func printNodeInstances(s *cli.Session, f cli.Format, allocs []*api.Allocation, used show.Usage) {
-	shown, over := allocs, 0
+	shown, hidden := allocs, 0
 	if !f.Verbose {
 		shown = slices.DeleteFunc(slices.Clone(allocs), func(a *api.Allocation) bool {
 			awaitsReplacement := a.Phase == api.PhaseFailed && a.Desired == api.DesiredRun && a.ReplacedBy == ""
 			return a.Phase.Terminal() && !awaitsReplacement
 		})
-		over = len(allocs) - len(shown)
+		hidden = len(allocs) - len(shown)
 	}
 	s.Section("Instances")
 	if len(shown) == 0 {
 		s.Print("None\n")
 	} else {
 		t := cli.NewTable("Instance", "ID", "Version", "Desired", "Status", "Health", "CPU", "Memory", "Restarts",
-			"Age",
-			"Address")
+			"Age", "Address")
 		t.ColorColumn(4, s.Style.State)
 		t.ColorColumn(5, s.Style.State)
 		show.PrioritizeInstanceColumns(t)
@@ -225,9 +223,9 @@ func printNodeInstances(s *cli.Session, f cli.Format, allocs []*api.Allocation, 
 	for _, note := range used.Notes() {
 		s.Print(note + "\n")
 	}
-	if over > 0 {
-		s.Print(s.Style.Paint(cli.Faint, cli.CountOf(over, "ended instance")+" not shown. Use -verbose to list all") +
-			"\n")
+	if hidden > 0 {
+		note := cli.CountOf(hidden, "ended instance") + " not shown. Use -verbose to list all"
+		s.Print(s.Style.Paint(cli.Faint, note) + "\n")
 	}
 }
 
@@ -257,8 +255,8 @@ func printAttributes(s *cli.Session, f cli.Format, n *api.NodeView) {
 	}
 	printPairs(s, "Attributes", shown)
 	if more := len(n.Attributes) - len(shown); more > 0 {
-		s.Print(s.Style.Paint(cli.Faint, cli.CountOf(more, "more attribute")+" not shown. Use -verbose to list all") +
-			"\n")
+		note := cli.CountOf(more, "more attribute") + " not shown. Use -verbose to list all"
+		s.Print(s.Style.Paint(cli.Faint, note) + "\n")
 	}
 }
 
@@ -269,7 +267,8 @@ func printDevices(s *cli.Session, f cli.Format, n *api.NodeView) {
 		held[u.ID] = u.Held
 	}
 	t := cli.NewTable("Type", "Model", "ID", "Reserved", "Attributes")
-	t.NoTruncate, t.Optional = []string{"ID"}, []string{"Attributes"}
+	t.NoTruncate = []string{"ID"}
+	t.Optional = []string{"Attributes"}
 	for _, g := range n.Devices {
 		for _, id := range g.IDs {
 			t.Add(g.Type, g.Model, id, deviceShare(held[id]), pairsText(g.Attributes))

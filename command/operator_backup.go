@@ -68,16 +68,18 @@ func showBackups(r *cli.ReadFlags, action string, show func(*cli.Session, cli.Fo
 ) func(context.Context, *cli.Session, []string) error {
 	return func(ctx context.Context, s *cli.Session, args []string) error {
 		var list *api.BackupList
-		err := cli.ReadAndShow(r, action,
-			func(ctx context.Context, s *cli.Session, c api.Cluster, _ []string) (_ *api.BackupList, err error) {
-				list, err = read(ctx, s, c)
-				return list, err
-			}, show)(ctx, s, args)
+		fetch := func(ctx context.Context, s *cli.Session, c api.Cluster, _ []string) (_ *api.BackupList, err error) {
+			list, err = read(ctx, s, c)
+			return list, err
+		}
+		fetchAndPrint := cli.ReadAndShow(r, action, fetch, show)
+		err := fetchAndPrint(ctx, s, args)
 		if err != nil {
 			return err
 		}
 		for _, e := range list.Errors {
-			err = cli.ExitCode(s.Report(cli.Failed(errors.New(e.To+": "+e.Message), "%s", action)))
+			failure := cli.Failed(errors.New(e.To+": "+e.Message), "%s", action)
+			err = cli.ExitCode(s.Report(failure))
 		}
 		return err
 	}

@@ -89,8 +89,9 @@ func findLatestBackup(ctx context.Context, s *cli.Session, c api.Cluster, in api
 	if err != nil {
 		return "", err
 	}
-	s.Print(cli.Printable(fmt.Sprintf("The latest backup is %s (%s, verified %s)", b.Name, backupContents(b),
-		cli.Format{Now: s.Now()}.Ago(b.Verified))) + "\n")
+	verified := cli.Format{Now: s.Now()}.Ago(b.Verified)
+	line := fmt.Sprintf("The latest backup is %s (%s, verified %s)", b.Name, backupContents(b), verified)
+	s.Print(cli.Printable(line) + "\n")
 	if in.RecoveryKey == "" { // A new server may have written backups of its own, beside those that the user wants.
 		printLockedBackups(s, list)
 	}

@@ -23,18 +23,19 @@ const shownSubjects = 5
 func newOperatorDoctor(m *cli.Meta) *cli.Command {
 	var read cli.ReadFlags
 	var request api.DoctorRequest
-	var code cli.ExitCode
-	diagnose := cli.ReadAndShow(&read, "checking the cluster", func(ctx context.Context, s *cli.Session, c api.Cluster,
-		_ []string) (*api.DoctorReport, error) {
+	var exitCode cli.ExitCode // set by fetch
+	fetch := func(ctx context.Context, s *cli.Session, c api.Cluster, _ []string) (*api.DoctorReport, error) {
 		if s.IsTerminal() {
 			fmt.Fprintln(s.Stderr, "Checking all servers and nodes. This can take up to a minute")
 		}
 		report, err := c.Diagnose(ctx, request)
-		if err == nil {
-			code = doctorExitCode(report)
+		if err != nil {
+			return report, err
 		}
-		return report, err
-	}, printDoctorReport)
+		exitCode = doctorExitCode(report)
+		return report, nil
+	}
+	diagnose := cli.ReadAndShow(&read, "checking the cluster", fetch, printDoctorReport)
 	return &cli.Command{
 		Meta: m, Name: "operator doctor", ErrorCode: exitDoctorError,
 		Synopsis: "Find problems before they cause an outage",
@@ -61,7 +62,7 @@ $ cube operator doctor -ignore voters,image -json`,
 			if err := diagnose(ctx, s, args); err != nil {
 				return err
 			}
-			return code
+			return exitCode
 		},
 	}
 }
@@ -94,7 +95,8 @@ func printDoctorReport(s *cli.Session, f cli.Format, r *api.DoctorReport) {
 			api.MaxImageChecks))
 	}
 	result := s.Style.Paint(cli.Green, "no problems found")
-	if errors := countErrors(r); len(r.Findings) > 0 {
+	if len(r.Findings) > 0 {
+		errors := countErrors(r)
 		result = cli.CountOf(errors, "error") + ", " + cli.CountOf(len(r.Findings)-errors, "warning")
 	}
 	s.Print(fmt.Sprintf("Ran %s on %s and %s: %s\n", cli.CountOf(r.Checks, "check"), cli.CountOf(r.Servers, "server"),

@@ -31,8 +31,8 @@ count toward the hourly limit. Exits with code 1 if any webhook fails.`,
 			}
 			for _, r := range results {
 				if r.Error != "" {
-					err = cli.ExitCode(s.Report(cli.Failed(errors.New(r.Error), "sending a test message to %q",
-						r.Name)))
+					failure := cli.Failed(errors.New(r.Error), "sending a test message to %q", r.Name)
+					err = cli.ExitCode(s.Report(failure))
 				}
 			}
 			return err

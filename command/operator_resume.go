@@ -91,7 +91,7 @@ func fetchHold(ctx context.Context, s *cli.Session, c api.Cluster) (*api.Hold, e
 	return cli.Retry(ctx, s, cli.ShouldRetryWrite, func() (*api.Hold, error) { return c.Hold(ctx) })
 }
 
-// awaitReports returns once all nodes have reported or have had their time.
+// awaitReports returns once all nodes have reported or the servers have stopped waiting for them.
 func awaitReports(ctx context.Context, s *cli.Session, c api.Cluster) (*api.Hold, error) {
 	defer s.ShowWork(ctx, "waiting for the nodes to report")()
 	for {

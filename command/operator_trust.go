@@ -82,7 +82,8 @@ those of tasks with an api block, which you must restart.`,
 		Flags:   read.DeclareData,
 		Run: cli.ReadAndShow(&read, "rotating the root",
 			func(ctx context.Context, s *cli.Session, c api.Cluster, _ []string) (t *api.TrustStatus, err error) {
-				// Removing a machine starts a rotation of the gossip key, whose steps can get in between.
+				// Removing a machine starts a rotation of the gossip key. A step of that rotation can conflict with
+				// this write.
 				err = cli.WriteOnce(ctx, s, func(w api.WriteMeta) (err error) {
 					t, err = c.RotateRoot(ctx, w)
 					return err

@@ -40,29 +40,30 @@ func (o *rebalanceFlags) declare(f *flag.FlagSet) {
 
 // check rejects conflicting flags.
 func (o *rebalanceFlags) check(json bool) error {
-	what := ""
-	for _, one := range []struct {
+	chosen := ""
+	modes := []struct {
 		name string
 		set  bool
-	}{{"-plan", o.plan}, {"-status", o.status}, {"-cancel", o.cancel}} {
+	}{{"-plan", o.plan}, {"-status", o.status}, {"-cancel", o.cancel}}
+	for _, mode := range modes {
 		switch {
-		case one.set && what != "":
-			return fmt.Errorf("%s cannot be combined with %s", what, one.name)
-		case one.set:
-			what = one.name
+		case mode.set && chosen != "":
+			return fmt.Errorf("%s cannot be combined with %s", chosen, mode.name)
+		case mode.set:
+			chosen = mode.name
 		}
 	}
-	if what == "-status" || what == "-cancel" {
+	if chosen == "-status" || chosen == "-cancel" {
 		for _, other := range []string{"max-moves", "per", "min-gain"} {
 			if o.isSet(other) {
-				return fmt.Errorf("%s cannot be combined with -%s", what, other)
+				return fmt.Errorf("%s cannot be combined with -%s", chosen, other)
 			}
 		}
 	}
 	switch {
-	case o.detach && what != "":
-		return fmt.Errorf("%s cannot be combined with -detach", what)
-	case json && what != "-plan" && what != "-status":
+	case o.detach && chosen != "":
+		return fmt.Errorf("%s cannot be combined with -detach", chosen)
+	case json && chosen != "-plan" && chosen != "-status":
 		return errors.New("-json requires -plan or -status")
 	}
 	return o.budget.Check()

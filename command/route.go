@@ -133,13 +133,15 @@ func printEdgeRecords(s *cli.Session, f cli.Format, edges []api.EdgeView) {
 	s.PrintTable(f, t)
 }
 
-// edgeCount says how many edges are ready. One that the leader can't ask probably still serves its visitors.
+// edgeCount says how many edges are ready. An edge that the leader can't reach counts as unknown, because it probably
+// still serves its visitors.
 func edgeCount(v *api.RouteView) string {
 	text := fmt.Sprintf("%d/%d", show.CountEdges(v, api.EdgeReady), len(v.Edges))
 	if updating := show.CountEdges(v, api.EdgeUpdating); updating > 0 {
 		text += fmt.Sprintf(", %d updating", updating)
 	}
-	switch unknown := show.CountEdges(v, api.EdgeUnknown) + show.CountEdges(v, api.EdgeDisconnected); unknown {
+	unknown := show.CountEdges(v, api.EdgeUnknown) + show.CountEdges(v, api.EdgeDisconnected)
+	switch unknown {
 	case 0:
 		return text
 	case len(v.Edges):

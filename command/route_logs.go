@@ -114,8 +114,8 @@ func (r *accessLogReader) print(s *cli.Session, requests []api.LoggedRequest) {
 			s.Print(string(line) + "\n")
 			continue
 		}
-		s.Print(cli.Printable(fmt.Sprintf("%s  %s  %d  %s %s%s  %s  %d ms  %q", q.Time.Format(time.RFC3339), q.Client,
-			q.Status, q.Method, q.Host, q.Path, api.FormatBytes(q.Bytes), q.Duration.Milliseconds(),
-			q.UserAgent)) + "\n")
+		line := fmt.Sprintf("%s  %s  %d  %s %s%s  %s  %d ms  %q", q.Time.Format(time.RFC3339), q.Client,
+			q.Status, q.Method, q.Host, q.Path, api.FormatBytes(q.Bytes), q.Duration.Milliseconds(), q.UserAgent)
+		s.Print(cli.Printable(line) + "\n")
 	}
 }

@@ -44,7 +44,7 @@ $ cube route maintenance off shop.example.com`,
 		},
 		Run: func(ctx context.Context, s *cli.Session, args []string) error {
 			if args[0] != "on" && args[0] != "off" {
-				slices.Reverse(args)
+				slices.Reverse(args) // Accept the host first too.
 			}
 			request, err := maintenanceRequest(args[0], page)
 			if err != nil {

@@ -81,7 +81,8 @@ func (b *secretBatchFlags) read(s *cli.Session) (api.SecretBatch, error) {
 			err = add(name, value)
 		}
 		if err != nil {
-			return batch, fmt.Errorf("the file for %q: %w", name, err) // The "path" may be the value.
+			// Don't print the path. The user may have typed the secret's value there by mistake.
+			return batch, fmt.Errorf("the file for %q: %w", name, err)
 		}
 	}
 	return batch, nil

@@ -36,7 +36,8 @@ func printSecrets(s *cli.Session, f cli.Format, all []*api.Secret) {
 		return
 	}
 	t := cli.NewTable("Name", "Version", "Set", "By", "Used By")
-	t.NoTruncate, t.Optional = []string{"Name"}, []string{"By"}
+	t.NoTruncate = []string{"Name"}
+	t.Optional = []string{"By"}
 	lost := false
 	for _, c := range all {
 		current := c.Versions[0]

@@ -18,7 +18,8 @@ func readSecret(s *cli.Session, name string) (value []byte, err error) {
 	if err != nil {
 		return nil, cli.PlainPathError(err)
 	}
-	if len(value) > 0 && bytes.IndexByte(value, '\n') == len(value)-1 {
+	singleLineWithNewline := len(value) > 0 && bytes.IndexByte(value, '\n') == len(value)-1
+	if singleLineWithNewline {
 		fmt.Fprintln(s.Stderr, "Note: the value ends with a newline. To avoid this, use printf instead of echo")
 	}
 	return value, api.CheckSecretValue(value)

@@ -18,17 +18,18 @@ func newServerMembers(m *cli.Meta) *cli.Command {
 Lists all servers and clients in the gossip pool, with the addresses you can pass to -join. Works without a leader.`,
 		Example: "$ cube server members",
 		Flags:   read.Declare,
-		Run: cli.ReadAndShow(&read, "listing members", func(ctx context.Context, _ *cli.Session, c api.Cluster,
-			_ []string) ([]api.Member, error) {
-			return c.Members(ctx)
-		}, printMembers),
+		Run: cli.ReadAndShow(&read, "listing members",
+			func(ctx context.Context, _ *cli.Session, c api.Cluster, _ []string) ([]api.Member, error) {
+				return c.Members(ctx)
+			}, printMembers),
 	}
 }
 
 func printMembers(s *cli.Session, f cli.Format, members []api.Member) {
 	t := cli.NewTable("Name", "Address", "Port", "Role", "Status", "Leader", "Version", "Datacenter")
 	t.ColorColumn(4, s.Style.State)
-	t.NoTruncate, t.Optional = []string{"Address"}, []string{"Version"}
+	t.NoTruncate = []string{"Address"}
+	t.Optional = []string{"Version"}
 	for _, m := range members {
 		host, port, err := net.SplitHostPort(m.GossipAddr)
 		if err != nil {

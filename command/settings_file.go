@@ -22,7 +22,8 @@ import (
 )
 
 // readSettings parses a settings file. Its functions read files and variables on this computer, so the servers only
-// get values. It names each of them, because the file decides where they are sent, and a diff hides credentials.
+// get values. It prints the name of each file and variable that it reads. The settings could send those values
+// anywhere, and the diff doesn't show credentials.
 func readSettings(s *cli.Session, path string) (*api.Settings, error) {
 	text, err := readSettingsInput(path)
 	if err != nil {

@@ -36,7 +36,8 @@ func formatSettings(settings *api.Settings) string {
 	if len(blocks) == 0 {
 		return "# All settings have their defaults.\n"
 	}
-	text := strings.NewReplacer("${", "$${", "%{", "%%{").Replace(strings.Join(blocks, "\n"))
+	escapeTemplates := strings.NewReplacer("${", "$${", "%{", "%%{")
+	text := escapeTemplates.Replace(strings.Join(blocks, "\n"))
 	return string(hclwrite.Format([]byte(text)))
 }
 

@@ -65,10 +65,10 @@ $ cube sim run web.hcl node-down n1`,
 			if err != nil {
 				return err
 			}
-			sim, err := cli.Query(ctx, s, &read, func(ctx context.Context, q api.Query) (*api.Simulation,
-				api.ReadMeta, error) {
-				return cluster.Simulate(ctx, request, q)
-			})
+			sim, err := cli.Query(ctx, s, &read,
+				func(ctx context.Context, q api.Query) (*api.Simulation, api.ReadMeta, error) {
+					return cluster.Simulate(ctx, request, q)
+				})
 			if err != nil {
 				return cli.Failed(err, "simulating")
 			}
@@ -209,23 +209,22 @@ func printOutcomes(s *cli.Session, all bool, sim *api.Simulation) {
 }
 
 // usageCells formats the change in reserved CPU, memory and disk, such as "12% -> 93%".
-func usageCells(before, after *api.Fill, gone string) (cells [3]string) {
-	for i, arg := range [3][4]int64{
-		{before.Held.CPU, before.Total.CPU, after.Held.CPU, after.Total.CPU},
-		{before.Held.Memory, before.Total.Memory, after.Held.Memory, after.Total.Memory},
-		{before.Held.Disk, before.Total.Disk, after.Held.Disk, after.Total.Disk},
-	} {
-		was, is := cli.Percent(arg[0], arg[1]), cli.Percent(arg[2], arg[3])
+func usageCells(before, after *api.Fill, gone string) [3]string {
+	cell := func(heldBefore, totalBefore, heldAfter, totalAfter int64) string {
+		was, is := cli.Percent(heldBefore, totalBefore), cli.Percent(heldAfter, totalAfter)
 		switch {
 		case gone != "":
-			cells[i] = was + " -> -"
+			return was + " -> -"
 		case was == is:
-			cells[i] = is
-		default:
-			cells[i] = was + " -> " + is
+			return is
 		}
+		return was + " -> " + is
 	}
-	return cells
+	return [3]string{
+		cell(before.Held.CPU, before.Total.CPU, after.Held.CPU, after.Total.CPU),
+		cell(before.Held.Memory, before.Total.Memory, after.Held.Memory, after.Total.Memory),
+		cell(before.Held.Disk, before.Total.Disk, after.Held.Disk, after.Total.Disk),
+	}
 }
 
 // predictSimArgs provides shell completion for change types and their arguments.

@@ -52,7 +52,11 @@ $ cube task convert -core-mhz 3200 web.nomad.hcl > web.hcl`,
 			if o.CoreMHz < 1 {
 				return fmt.Errorf("-core-mhz must be positive, got %d", o.CoreMHz)
 			}
-			result, err := o.Convert(ctx, append(args, ".")[0])
+			path := "."
+			if len(args) > 0 {
+				path = args[0]
+			}
+			result, err := o.Convert(ctx, path)
 			if err != nil {
 				return err
 			}

@@ -140,12 +140,14 @@ func (c *fileCopy) run(ctx context.Context, cluster api.Cluster, a *api.Allocati
 	go func() {
 		defer close(done)
 		// The node doesn't have to read the padding at the end of the archive.
-		if err := local(); err != nil && !errors.Is(err, io.ErrClosedPipe) {
+		err := local()
+		if err != nil && !errors.Is(err, io.ErrClosedPipe) {
 			cancel(err)
 		}
 		w.Close()
 	}()
-	if code, err := remote.Run(ctx, stream); err != nil || code != 0 {
+	code, err := remote.Run(ctx, stream)
+	if err != nil || code != 0 {
 		cancel(cmp.Or(err, fmt.Errorf("exit code %d: %.300s", code, strings.TrimSpace(problems.String()))))
 	}
 	w.Close()

@@ -112,7 +112,11 @@ $ cube task exec -i shop/db -- psql < dump.sql`,
 			}
 			code, err := execInInstance(ctx, s, cluster, a, &o, command)
 			if err != nil {
-				s.Report(cli.Failed(err, "running %s in %s", append(command, "the command")[0], a.Name))
+				program := "the command"
+				if len(command) > 0 {
+					program = command[0]
+				}
+				s.Report(cli.Failed(err, "running %s in %s", program, a.Name))
 				if code == 126 || code == 127 {
 					return cli.ExitCode(code)
 				}

@@ -64,7 +64,8 @@ func awaitConsole(ctx context.Context, s *cli.Session, cluster api.Cluster, name
 		return nil, err
 	}
 	explainConsole(s, console, parent.Job)
-	for giveUp := s.Now().Add(placementWait); len(status.Allocations) == 0; index = meta.Index {
+	giveUp := s.Now().Add(placementWait)
+	for len(status.Allocations) == 0 {
 		if console.OneOff.Exclusive && writerIsStopping(ctx, cluster, console) {
 			giveUp = s.Now().Add(placementWait)
 		}
@@ -78,6 +79,7 @@ func awaitConsole(ctx context.Context, s *cli.Session, cluster api.Cluster, name
 		if err != nil {
 			return nil, err
 		}
+		index = meta.Index
 	}
 	return status.Allocations[0], nil
 }

@@ -34,7 +34,8 @@ func relaySignals(parent context.Context, terminal *os.File, tty bool) (ctx cont
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		for received := 0; ; {
+		received := 0
+		for {
 			select {
 			case <-resized:
 				if tty {

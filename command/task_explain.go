@@ -234,9 +234,8 @@ func evaluationLines(f cli.Format, d *api.JobDiagnosis) (lines []string) {
 		lines = append(lines, wording.Retry(retry, f.Now))
 	}
 	if message != "" {
-		lines = append(
-			[]string{fmt.Sprintf("Last evaluation, %s (%s): %s", f.Ago(e.ModifiedAt), wording.Cause(e.Cause), message)},
-			lines...)
+		first := fmt.Sprintf("Last evaluation, %s (%s): %s", f.Ago(e.ModifiedAt), wording.Cause(e.Cause), message)
+		lines = append([]string{first}, lines...)
 	}
 	return lines
 }
@@ -289,11 +288,13 @@ func printCandidates(s *cli.Session, f cli.Format, t *api.TaskDiagnosis) {
 // printNodeGroups lists the best nodes and groups the others by the filters that rule them out.
 func printNodeGroups(s *cli.Session, t *api.TaskDiagnosis) {
 	const best = 5
-	nodes, fit := t.BestFirst(), 0
-	for ; fit < len(nodes) && nodes[fit].Score != nil; fit++ {
+	nodes := t.BestFirst()
+	fit := 0 // The nodes that fit have a score, and come first.
+	for fit < len(nodes) && nodes[fit].Score != nil {
 		if fit < best {
 			s.Print(cli.Printable(fitLine(&nodes[fit], t.Algorithm)) + "\n")
 		}
+		fit++
 	}
 	if fit > best {
 		s.Print(fmt.Sprintf("and %s\n", cli.CountOf(fit-best, "more node")))

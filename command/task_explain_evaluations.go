@@ -14,28 +14,30 @@ import (
 
 // listEvaluations lists the evaluations of the job in args, or of all jobs if args is empty.
 func listEvaluations(ctx context.Context, s *cli.Session, read *cli.ReadFlags, args []string) error {
-	return cli.ReadAndShow(read, "listing evaluations",
-		func(ctx context.Context, s *cli.Session, c api.Cluster, args []string) ([]*api.EvaluationView, error) {
-			if len(args) == 0 {
-				all, err := cli.QueryList(ctx, s, read, c, api.CapRead, c.ListEvaluations)
-				return slices.DeleteFunc(all, func(e *api.EvaluationView) bool { return !s.InNamespace(e.Job) }), err
-			}
-			job, _ := cli.SplitName(args[0])
-			return cli.Query(ctx, s, read,
-				func(ctx context.Context, q api.Query) ([]*api.EvaluationView, api.ReadMeta, error) {
-					return c.JobEvaluations(ctx, job, q)
-				})
-		}, printEvaluationList)(ctx, s, args)
+	fetch := func(ctx context.Context, s *cli.Session, c api.Cluster, args []string) ([]*api.EvaluationView, error) {
+		if len(args) == 0 {
+			all, err := cli.QueryList(ctx, s, read, c, api.CapRead, c.ListEvaluations)
+			return slices.DeleteFunc(all, func(e *api.EvaluationView) bool { return !s.InNamespace(e.Job) }), err
+		}
+		job, _ := cli.SplitName(args[0])
+		return cli.Query(ctx, s, read,
+			func(ctx context.Context, q api.Query) ([]*api.EvaluationView, api.ReadMeta, error) {
+				return c.JobEvaluations(ctx, job, q)
+			})
+	}
+	run := cli.ReadAndShow(read, "listing evaluations", fetch, printEvaluationList)
+	return run(ctx, s, args)
 }
 
 func explainEvaluation(ctx context.Context, s *cli.Session, read *cli.ReadFlags, id string) error {
-	return cli.ReadAndShow(read, "reading evaluation %q",
-		func(ctx context.Context, s *cli.Session, c api.Cluster, _ []string) (*api.EvaluationView, error) {
-			return cli.Query(ctx, s, read,
-				func(ctx context.Context, q api.Query) (*api.EvaluationView, api.ReadMeta, error) {
-					return c.Evaluation(ctx, id, q)
-				})
-		}, printEvaluation)(ctx, s, []string{id})
+	fetch := func(ctx context.Context, s *cli.Session, c api.Cluster, _ []string) (*api.EvaluationView, error) {
+		return cli.Query(ctx, s, read,
+			func(ctx context.Context, q api.Query) (*api.EvaluationView, api.ReadMeta, error) {
+				return c.Evaluation(ctx, id, q)
+			})
+	}
+	run := cli.ReadAndShow(read, "reading evaluation %q", fetch, printEvaluation)
+	return run(ctx, s, []string{id})
 }
 
 func printEvaluationList(s *cli.Session, f cli.Format, evals []*api.EvaluationView) {

@@ -85,8 +85,8 @@ func findVersion(history []*api.Revision, text string) ([]*api.Revision, error) 
 	if at < 0 || at >= len(history) {
 		var kept []string
 		for _, r := range history {
-			kept = append(kept, strings.Join(append([]string{strconv.FormatUint(r.Job.Version, 10)}, r.Job.Tags...),
-				" "))
+			names := append([]string{strconv.FormatUint(r.Job.Version, 10)}, r.Job.Tags...)
+			kept = append(kept, strings.Join(names, " "))
 		}
 		return nil, api.Errorf(api.CodeNotFound, "version %q not found. Available versions: %s", text,
 			strings.Join(kept, ", "))
@@ -142,18 +142,20 @@ func byUser(who string) string {
 
 // versionSource describes where a version came from, and whether it was scaled, became stable or was stopped.
 func versionSource(f cli.Format, j *api.Job) string {
-	text := wording.Reason(j.Provenance())
+	var parts []string
+	if origin := wording.Reason(j.Provenance()); origin != "" {
+		parts = append(parts, origin)
+	}
 	if sc := j.Scaled; sc != nil {
-		scaled := fmt.Sprintf("scaled %s%s, %s", wording.Reason(sc.What), byUser(sc.By), f.Ago(sc.At))
-		text = strings.TrimPrefix(text+"; "+scaled, "; ")
+		parts = append(parts, fmt.Sprintf("scaled %s%s, %s", wording.Reason(sc.What), byUser(sc.By), f.Ago(sc.At)))
 	}
 	if j.Stable {
-		text = strings.TrimPrefix(text+"; stable", "; ")
+		parts = append(parts, "stable")
 	}
 	if j.Stopped {
-		text = strings.TrimPrefix(text+"; stopped", "; ")
+		parts = append(parts, "stopped")
 	}
-	return text
+	return strings.Join(parts, "; ")
 }
 
 // commitText describes the commit that a version came from. It is empty if there is none.

@@ -76,7 +76,10 @@ func (o *logFlags) request(now time.Time) (api.LogRequest, error) {
 }
 
 // searches reports whether the flags ask for the logs of past instances too.
-func (o *logFlags) searches() bool { return !o.follow && o.since+o.until+o.grep != "" }
+func (o *logFlags) searches() bool {
+	filters := o.since != "" || o.until != "" || o.grep != ""
+	return filters && !o.follow
+}
 
 // search adds the remaining flags to the result of request, and checks them.
 func (o *logFlags) search(r api.LogRequest, now time.Time) (q api.LogSearch, err error) {

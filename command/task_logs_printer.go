@@ -39,7 +39,8 @@ func (p *logPrinter) Line(l logmerge.Line) error {
 	if p.grep != nil && !logmerge.Matches(p.grep, []byte(l.Text)) {
 		return nil
 	}
-	if a := l.Instance; p.json {
+	if p.json {
+		a := l.Instance
 		return json.NewEncoder(p.Stdout).Encode(api.LogEntry{Time: api.FormatLogTime(l.Time), Instance: a.Name,
 			Slot: a.Slot, ID: a.ID, Node: a.NodeName, Text: l.Text})
 	}
@@ -53,8 +54,8 @@ func (p *logPrinter) Line(l logmerge.Line) error {
 	prefix, ok := p.prefixes[l.Instance.Name]
 	if !ok {
 		name := cli.Printable(l.Instance.Name)
-		prefix = p.Style.Instance(l.Instance.Slot,
-			name+strings.Repeat(" ", max(0, p.padding-ansi.StringWidth(name)))+" | ")
+		padding := strings.Repeat(" ", max(0, p.padding-ansi.StringWidth(name)))
+		prefix = p.Style.Instance(l.Instance.Slot, name+padding+" | ")
 		p.prefixes[l.Instance.Name] = prefix
 	}
 	_, err := io.WriteString(p.Stdout, prefix+text+"\n")

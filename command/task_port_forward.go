@@ -98,7 +98,8 @@ func (f *portForwarder) listen(ctx context.Context, bind, ports string) (net.Lis
 		return nil, err
 	}
 	probe.Close()
-	listener, err := net.Listen("tcp", net.JoinHostPort(bind, cmp.Or(local, strconv.Itoa(int(f.number)))))
+	localPort := cmp.Or(local, strconv.Itoa(int(f.number)))
+	listener, err := net.Listen("tcp", net.JoinHostPort(bind, localPort))
 	if err != nil && local == "" {
 		return net.Listen("tcp", net.JoinHostPort(bind, "0"))
 	}
@@ -161,7 +162,8 @@ func (f *portForwarder) serve(ctx context.Context, listener net.Listener) error 
 		}
 		connections.Go(func() {
 			defer conn.Close()
-			defer context.AfterFunc(ctx, func() { conn.Close() })()
+			stop := context.AfterFunc(ctx, func() { conn.Close() })
+			defer stop()
 			if err := f.forward(ctx, conn); err != nil && ctx.Err() == nil {
 				f.mu.Lock()
 				defer f.mu.Unlock()

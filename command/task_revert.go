@@ -81,7 +81,9 @@ func revert(ctx context.Context, s *cli.Session, o *wait.RunFlags, request api.R
 	printRevertPlan(s, plan)
 	s.Stdout = stdout
 	name := plan.Jobs[0].Name
-	if request.To == "" { // A CheckIndex would fail whenever the autoscaler acts.
+	// Revert to the version that was printed. A CheckIndex would ensure that too, but it fails whenever the autoscaler
+	// changes the job.
+	if request.To == "" {
 		request.To = fmt.Sprint(plan.Jobs[0].To)
 	}
 	printed := func(w api.Problem) bool {

@@ -94,9 +94,13 @@ func printAllProblems(ctx context.Context, s *cli.Session, cluster api.Cluster, 
 		if ctx.Err() != nil {
 			err = fmt.Errorf("no answer within %s", problemsWait)
 		}
-		show.Problems(s, []api.Problem{{Severity: api.SeverityWarning,
-			Summary: "The cluster's problems are unknown",
-			Reason:  "Failed to read them: " + err.Error() + ".", Hint: "To try again, run 'cube cluster status'."}}, 0)
+		unknown := api.Problem{
+			Severity: api.SeverityWarning,
+			Summary:  "The cluster's problems are unknown",
+			Reason:   "Failed to read them: " + err.Error() + ".",
+			Hint:     "To try again, run 'cube cluster status'.",
+		}
+		show.Problems(s, []api.Problem{unknown}, 0)
 		return
 	}
 	problems := slices.DeleteFunc(status.Problems, func(p api.Problem) bool { return p.Job != "" && !s.Lists(p.Job) })
@@ -126,7 +130,9 @@ func jobDetail(ctx context.Context, s *cli.Session, cluster api.Cluster, read *c
 	if err != nil {
 		return cli.Failed(err, "reading the status of %q", name)
 	}
-	used, events := awaitUsage(), latestEvents(filterByTask(awaitTimeline(), task))
+	used := awaitUsage()
+	timeline := awaitTimeline()
+	events := latestEvents(filterByTask(timeline, task))
 	current, _ := show.CurrentInstances(status)
 	failing, more := show.NewestFailing(current, s.Now())
 	failing = append(failing, show.FailedReleases(status, status.Job.Version)...)
@@ -224,9 +230,8 @@ func printJob(s *cli.Session, f cli.Format, status *api.JobStatus, used show.Usa
 		s.Print(note + "\n")
 	}
 	if hidden > 0 {
-		s.Print("\n" +
-			s.Style.Paint(cli.Faint, cli.CountOf(hidden, "earlier instance")+" not shown. Use -verbose to list all") +
-			"\n")
+		note := cli.CountOf(hidden, "earlier instance") + " not shown. Use -verbose to list all"
+		s.Print("\n" + s.Style.Paint(cli.Faint, note) + "\n")
 	}
 }
 

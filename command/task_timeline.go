@@ -43,10 +43,10 @@ $ cube task timeline -n 10 shop/web`,
 				return err
 			}
 			job, task := cli.SplitName(args[0])
-			events, err := cli.Query(ctx, s, &read, func(ctx context.Context, q api.Query) ([]*api.EventView,
-				api.ReadMeta, error) {
-				return cluster.JobTimeline(ctx, job, q)
-			})
+			events, err := cli.Query(ctx, s, &read,
+				func(ctx context.Context, q api.Query) ([]*api.EventView, api.ReadMeta, error) {
+					return cluster.JobTimeline(ctx, job, q)
+				})
 			if err != nil {
 				return cli.Failed(err, "reading the timeline of %q", args[0])
 			}

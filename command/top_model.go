@@ -269,7 +269,7 @@ func (m *topModel) handleKey(k string) tea.Cmd {
 func (m *topModel) enter(p topScope) tea.Cmd {
 	m.table = 0
 	if p.isCluster() && m.scope.job != "" {
-		m.table = 1
+		m.table = 1 // the job table
 	}
 	m.scope = p
 	m.data.Usage = nil
@@ -307,7 +307,8 @@ func (m *topModel) selectedRow(t *topTable, table int) int {
 func (m *topModel) moveSelection(by int) {
 	t := m.tables()[m.table]
 	if i := m.selectedRow(t, m.table); i >= 0 {
-		m.selected[m.selectionIndex(m.table)] = t.rows[max(0, min(len(t.rows)-1, i+by))].key
+		next := max(0, min(len(t.rows)-1, i+by))
+		m.selected[m.selectionIndex(m.table)] = t.rows[next].key
 	}
 }
 
@@ -370,15 +371,16 @@ func (m *topModel) screen() []string {
 		lines = append(lines, tables[i].lines(m.Style, m.width, s.first, s.rows, selected)...)
 		lines = append(lines, "")
 	}
-	foot := "q quit  Enter show instances  Esc back  Tab next table  n c m sort by name, CPU, memory (now: " + m.order +
-		")"
+	foot := "q quit  Enter show instances  Esc back  Tab next table  n c m sort by name, CPU, memory (now: " +
+		m.order + ")"
 	if m.lastError != "" {
 		foot = cli.Printable(m.lastError)
 	}
 	for len(lines) < m.height-1 {
 		lines = append(lines, "")
 	}
-	lines = append(lines[:max(0, min(len(lines), m.height-1))], foot)
+	aboveFoot := max(0, min(len(lines), m.height-1))
+	lines = append(lines[:aboveFoot], foot)
 	for i := range lines {
 		lines[i] = ansi.Truncate(lines[i], m.width, "…")
 	}

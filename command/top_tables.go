@@ -78,7 +78,8 @@ func (t *topTable) lines(s cli.Style, width, first, rows int, selected string) [
 	for _, r := range t.rows {
 		plain.Add(r.cells...)
 	}
-	text := strings.Split(strings.TrimRight(plain.Render(s, max(0, width-2)), "\n"), "\n")
+	rendered := plain.Render(s, max(0, width-2)) // The marker takes two columns.
+	text := strings.Split(strings.TrimRight(rendered, "\n"), "\n")
 	title := fmt.Sprintf("%s (%d)", cli.Printable(t.title), len(t.rows))
 	if rows < len(t.rows) {
 		title = fmt.Sprintf("%s (%d to %d of %d)", cli.Printable(t.title), first+1, first+rows, len(t.rows))
@@ -181,8 +182,7 @@ func (d *topData) instanceTable(f cli.Format, used show.Usage, p topScope) *topT
 			row.cpu, row.memory = i.CPU, i.Memory
 		}
 		row.cells = []string{a.Name, f.ID(a.ID), a.NodeName, show.StatusOf(a), show.HealthOf(a), used.CPU(a),
-			used.Memory(a),
-			strconv.Itoa(a.Restarts), f.Ago(a.CreatedAt), show.Addresses(a)}
+			used.Memory(a), strconv.Itoa(a.Restarts), f.Ago(a.CreatedAt), show.Addresses(a)}
 		t.rows = append(t.rows, row)
 	}
 	return t

@@ -52,18 +52,19 @@ $ cube uninstall -accept-loss data_db -yes`,
 			f.BoolVar(&u.yes, "yes", false, "Do not ask for confirmation.")
 		},
 		Run: func(ctx context.Context, s *cli.Session, _ []string) (err error) {
-			err = read.Check()
-			if err == nil {
-				u.Installation, err = agent.FindInstallation(ctx, dataDir)
+			const action = "removing Cube"
+			if err := read.Check(); err != nil {
+				return cli.Failed(err, action)
 			}
-			if err == nil {
-				if printed, err := read.Emit(s, u.Installation); printed || err != nil {
-					return err
-				}
-				err = u.run(ctx, s)
-			}
+			u.Installation, err = agent.FindInstallation(ctx, dataDir)
 			if err != nil {
-				return cli.Failed(err, "removing Cube")
+				return cli.Failed(err, action)
+			}
+			if printed, err := read.Emit(s, u.Installation); printed || err != nil {
+				return err
+			}
+			if err := u.run(ctx, s); err != nil {
+				return cli.Failed(err, action)
 			}
 			return nil
 		},
@@ -88,10 +89,11 @@ func (u *uninstaller) run(ctx context.Context, s *cli.Session) error {
 	announce := func(step string) { s.Print("==> " + step + "\n") }
 	if u.leaving != nil {
 		announce("Leaving the cluster")
-		if err := u.leaving.Leave(ctx); err != nil && !u.force {
-			return err
-		} else if err != nil {
-			u.leaving = nil
+		if err := u.leaving.Leave(ctx); err != nil {
+			if !u.force {
+				return err
+			}
+			u.leaving = nil // The cluster may still list this server. printResult says so.
 		}
 	}
 	if err := u.Remove(ctx, u.losses, u.force, announce); err != nil {
@@ -181,7 +183,7 @@ func (u *uninstaller) printPlan(s *cli.Session) {
 	}
 }
 
-// describeData lists the data that the user has named, or else the rest.
+// describeData lists the volumes that -accept-loss names. If named is false, it lists all other volumes.
 func (u *uninstaller) describeData(named bool) (lines []string) {
 	add := func(name, line string) {
 		if slices.Contains(u.losses, name) == named {

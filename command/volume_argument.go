@@ -16,7 +16,8 @@ func splitVolumeName(s *cli.Session, arg string) (namespace, name string, err er
 		return s.Flags.Namespace, arg, nil
 	}
 	prefix, _, _ := strings.Cut(arg, ":")
-	full, err := s.Qualify(prefix + ":volume") // The name of a volume is no valid name for a job.
+	// Qualify expects a job's name, and would reject some volume names. So give it a placeholder.
+	full, err := s.Qualify(prefix + ":volume")
 	return api.NamespaceOf(full), api.ShortName(arg), err
 }
 
@@ -94,7 +95,8 @@ func usableIn(v *api.VolumeView, namespace string) bool {
 
 // explainShared replaces the error of a volume command that was given the name of a shared directory.
 func explainShared(ctx context.Context, s *cli.Session, name string, failure error) error {
-	if code := api.CodeOf(failure); code != api.CodeNotFound && code != api.CodeInvalid { // There may be no store.
+	// Backup commands fail with CodeInvalid if the cluster has no store.
+	if code := api.CodeOf(failure); code != api.CodeNotFound && code != api.CodeInvalid {
 		return failure
 	}
 	cluster, err := s.Cluster()
@@ -107,7 +109,7 @@ func explainShared(ctx context.Context, s *cli.Session, name string, failure err
 	if err != nil || slices.ContainsFunc(volumes, named) {
 		return failure
 	}
-	nodes, _, _ := cluster.ListNodes(ctx, api.Query{}) // Without them, the first error will do.
+	nodes, _, _ := cluster.ListNodes(ctx, api.Query{}) // If this fails, return the original error.
 	for _, n := range nodes {
 		if d := n.SharedDirectory(name); d != nil {
 			return api.Errorf(api.CodeNotFound, "%s is a shared directory, which Cube doesn't own, move or back up: its files are in %s on node %s", d.Name, d.Path, n.Name)

@@ -157,17 +157,19 @@ $ cube volume backup list db-data`,
 		},
 		Run: func(ctx context.Context, s *cli.Session, args []string) error {
 			var list *api.VolumeBackupList
-			err := cli.ReadAndShow(&read, "listing backups",
-				func(ctx context.Context, s *cli.Session, c api.Cluster,
-					_ []string) (_ *api.VolumeBackupList, err error) {
-					list, err = listVolumeBackups(ctx, s, c, args, of)
-					return list, err
-				}, printVolumeBackups)(ctx, s, args)
+			fetch := func(ctx context.Context, s *cli.Session, c api.Cluster,
+				_ []string) (_ *api.VolumeBackupList, err error) {
+				list, err = listVolumeBackups(ctx, s, c, args, of)
+				return list, err
+			}
+			fetchAndPrint := cli.ReadAndShow(&read, "listing backups", fetch, printVolumeBackups)
+			err := fetchAndPrint(ctx, s, args)
 			if err != nil {
 				return err
 			}
 			for _, e := range list.Errors {
-				err = cli.ExitCode(s.Report(cli.Failed(errors.New(e.To+": "+e.Message), "listing backups")))
+				failure := cli.Failed(errors.New(e.To+": "+e.Message), "listing backups")
+				err = cli.ExitCode(s.Report(failure))
 			}
 			return err
 		},
@@ -200,7 +202,8 @@ func printVolumeBackups(s *cli.Session, f cli.Format, list *api.VolumeBackupList
 		return
 	}
 	t := cli.NewTable("ID", "Volume", "Instance", "Node", "Taken", "Expires", "Contents", "Size", "Added", "Store")
-	t.NoTruncate, t.Optional = []string{"ID", "Volume", "Instance", "Contents"}, []string{"Added", "Node"}
+	t.NoTruncate = []string{"ID", "Volume", "Instance", "Contents"}
+	t.Optional = []string{"Added", "Node"}
 	for _, b := range list.Backups {
 		contents := volumeBackupContents(b)
 		if b.Earlier {
@@ -235,8 +238,8 @@ func printLogPeriods(s *cli.Session, f cli.Format, backups []api.VolumeBackup) {
 			return o.Volume == b.Volume && o.Instance == b.Instance && o.To == b.To && o.LogUntil.Equal(b.LogUntil)
 		}
 		if !slices.ContainsFunc(backups[i+1:], samePeriod) {
-			t.Add(b.Volume, b.Instance, local(api.Earliest(b.LogSince.Add(time.Second), b.LogUntil)), local(b.LogUntil),
-				b.To)
+			from := api.Earliest(b.LogSince.Add(time.Second), b.LogUntil) // The table drops fractions, so round up.
+			t.Add(b.Volume, b.Instance, local(from), local(b.LogUntil), b.To)
 		}
 	}
 	if len(t.Rows) > 0 {
@@ -292,7 +295,7 @@ $ cube volume backup get -settings s.hcl -recovery-key k db latest >db.tar`,
 			switch {
 			case s.IsTerminal() && len(args) == 2:
 				err = errors.New("refusing to write a whole backup to a terminal: add '> FILE' or a path")
-			case o.stores.file+o.key.File == "":
+			case o.stores.file == "" && o.key.File == "":
 				return onVolumeBackups(&cli.ReadFlags{}, action, o.download)(ctx, s, args)
 			default:
 				err = o.readStore(ctx, s, args[0])
@@ -346,7 +349,7 @@ func (o *backupGetFlags) readStore(ctx context.Context, s *cli.Session, volume s
 	return err
 }
 
-// noteUnusedLog tells a user who names a backup that its log has more.
+// noteUnusedLog warns if the user has chosen a backup by its ID, although the database's log has later changes.
 func noteUnusedLog(ctx context.Context, s *cli.Session, c api.Cluster, name string, of api.VolumeBackupSelector) {
 	if of.Backup == "latest" || !of.At.IsZero() {
 		return

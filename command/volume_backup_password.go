@@ -97,12 +97,13 @@ func derivePassword(s *cli.Session, from *cli.RecoveryKeyFlag, location string) 
 	}
 	form := regexp.MustCompile(`/([^/]+)/restic/([^/]+/[^/]+/[^/]+)/*$`)
 	parts := form.FindStringSubmatch(filepath.ToSlash(location))
-	switch {
-	case parts == nil:
+	if parts == nil {
 		return nil, fmt.Errorf("%s is not a repository: specify a path that ends in volumes/%s/restic/NAMESPACE/VOLUME/GENERATION", location, key.VolumeBackupFolder())
-	case parts[1] != key.VolumeBackupFolder():
+	}
+	clusterFolder, repository := parts[1], parts[2]
+	if clusterFolder != key.VolumeBackupFolder() {
 		return nil, fmt.Errorf("the recovery key belongs to another cluster, whose backups are in volumes/%s",
 			key.VolumeBackupFolder())
 	}
-	return []api.VolumeRepository{{Location: location, Password: key.VolumeBackupPassword(parts[2])}}, nil
+	return []api.VolumeRepository{{Location: location, Password: key.VolumeBackupPassword(repository)}}, nil
 }

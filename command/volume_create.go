@@ -26,26 +26,26 @@ $ cube volume create -node n1 db-data_shop`,
 				"`Node` to create the volume on (name or ID prefix). Optional in a single-node cluster.")
 			read.DeclareData(f)
 		},
-		Run: cli.ReadAndShow(&read, "creating volume %q", func(ctx context.Context, s *cli.Session, c api.Cluster,
-			args []string) (*api.VolumeView, error) {
-			namespace, name, err := splitVolumeName(s, args[0])
-			if err != nil {
-				return nil, err
-			}
-			order := api.VolumeOrder{Name: name, Namespace: namespace, Node: node}
-			if _, err := api.AskedVolume(namespace, name); err != nil {
-				return nil, err
-			}
-			return cli.Write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.VolumeView, error) {
-				return c.CreateVolume(ctx, order, w)
-			})
-		}, func(s *cli.Session, _ cli.Format, v *api.VolumeView) {
-			with := "empty"
-			if v.Kept {
-				with = "with the files that were already there"
-			}
-			s.Print(cli.Printable(fmt.Sprintf("Created volume %s on node %s at %s (%s)",
-				v.Name, v.NodeName, v.Path, with)) + "\n")
-		}),
+		Run: cli.ReadAndShow(&read, "creating volume %q",
+			func(ctx context.Context, s *cli.Session, c api.Cluster, args []string) (*api.VolumeView, error) {
+				namespace, name, err := splitVolumeName(s, args[0])
+				if err != nil {
+					return nil, err
+				}
+				order := api.VolumeOrder{Name: name, Namespace: namespace, Node: node}
+				if _, err := api.AskedVolume(namespace, name); err != nil {
+					return nil, err
+				}
+				return cli.Write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.VolumeView, error) {
+					return c.CreateVolume(ctx, order, w)
+				})
+			}, func(s *cli.Session, _ cli.Format, v *api.VolumeView) {
+				with := "empty"
+				if v.Kept {
+					with = "with the files that were already there"
+				}
+				s.Print(cli.Printable(fmt.Sprintf("Created volume %s on node %s at %s (%s)",
+					v.Name, v.NodeName, v.Path, with)) + "\n")
+			}),
 	}
 }

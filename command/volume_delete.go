@@ -30,8 +30,7 @@ $ cube volume delete -accept-loss db-data_db db-data 7c1e04b9`,
 			cli.NoUndoVar(f, &r.NoUndo)
 		},
 		Run: cli.ReadAndShow(&cli.ReadFlags{}, "deleting volume %q",
-			func(ctx context.Context, s *cli.Session, c api.Cluster,
-				args []string) (*api.VolumeView, error) {
+			func(ctx context.Context, s *cli.Session, c api.Cluster, args []string) (*api.VolumeView, error) {
 				if len(args) > 1 {
 					r.Copy = args[1]
 				}

@@ -26,13 +26,13 @@ The volume keeps its name, its node and its backups. If each instance has its ow
 			f.StringVar(&r.Node, "node", "", "`Node` with the volume, if several jobs have one of this name.")
 			read.DeclareData(f)
 		},
-		Run: cli.ReadAndShow(&read, "handing over volume %q", func(ctx context.Context, s *cli.Session, c api.Cluster,
-			args []string) (*api.VolumeView, error) {
-			r.To = args[1]
-			return changeVolume(ctx, s, c, r.Node, args[0], c.HandOverVolume, r)
-		}, func(s *cli.Session, _ cli.Format, v *api.VolumeView) {
-			s.Print(cli.Printable(fmt.Sprintf("Volume %s now belongs to job %q. Run that job with the source %q",
-				v.Name, v.Label.Owner, v.Label.Source)) + "\n")
-		}),
+		Run: cli.ReadAndShow(&read, "handing over volume %q",
+			func(ctx context.Context, s *cli.Session, c api.Cluster, args []string) (*api.VolumeView, error) {
+				r.To = args[1]
+				return changeVolume(ctx, s, c, r.Node, args[0], c.HandOverVolume, r)
+			}, func(s *cli.Session, _ cli.Format, v *api.VolumeView) {
+				s.Print(cli.Printable(fmt.Sprintf("Volume %s now belongs to job %q. Run that job with the source %q",
+					v.Name, v.Label.Owner, v.Label.Source)) + "\n")
+			}),
 	}
 }

@@ -120,7 +120,8 @@ func (v *volumeImport) run(ctx context.Context, name string, to api.VolumeLocati
 	return nil
 }
 
-// upload only fails if the archive is incomplete because of this computer. Otherwise, the move has the outcome.
+// upload sends the archive. It only returns an error if this computer could not write all of the archive. It logs
+// other errors, and the caller finds the outcome in the move.
 func (v *volumeImport) upload(ctx context.Context, move *api.VolumeMove) error {
 	in, out := io.Pipe()
 	sent := make(chan error, 1)
@@ -128,14 +129,15 @@ func (v *volumeImport) upload(ctx context.Context, move *api.VolumeMove) error {
 		sent <- v.cluster.UploadVolume(ctx, move.ID, in, v.s.WriteMeta())
 		in.Close()
 	}()
-	err := v.pack(ctx, out)
-	out.CloseWithError(err)
-	failure := <-sent
+	packErr := v.pack(ctx, out)
+	out.CloseWithError(packErr)
+	sendErr := <-sent
+	sendEndedFirst := errors.Is(packErr, io.ErrClosedPipe)
 	switch {
-	case err != nil && (ctx.Err() != nil || !errors.Is(err, io.ErrClosedPipe)):
-		return cmp.Or(ctx.Err(), err)
-	case failure != nil && ctx.Err() == nil:
-		v.s.LogStep(false, "%s", failure)
+	case packErr != nil && (ctx.Err() != nil || !sendEndedFirst):
+		return cmp.Or(ctx.Err(), packErr)
+	case sendErr != nil && ctx.Err() == nil:
+		v.s.LogStep(false, "%s", sendErr)
 	}
 	return nil
 }
@@ -172,10 +174,10 @@ func (v *volumeImport) pack(ctx context.Context, w io.Writer) error {
 	switch {
 	case err != nil:
 		return err
-	case v.entries <= 1:
+	case v.entries <= 1: // The root directory is an entry too.
 		return errors.New("the source is empty")
 	}
-	if err := v.source.RefuseWriter(ctx); err != nil { // One may have started in the meantime.
+	if err := v.source.RefuseWriter(ctx); err != nil { // A writer may have started in the meantime.
 		return err
 	}
 	if err := archive.Close(); err != nil {

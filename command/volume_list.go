@@ -11,6 +11,13 @@ import (
 
 func newVolumeList(m *cli.Meta) *cli.Command {
 	var read cli.ReadFlags
+	fetch := func(ctx context.Context, s *cli.Session, c api.Cluster, _ []string) ([]*api.VolumeView, error) {
+		all, err := cli.QueryList(ctx, s, &read, c, api.CapRead, c.ListVolumes)
+		if err != nil {
+			return nil, err
+		}
+		return slices.DeleteFunc(all, func(v *api.VolumeView) bool { return !visibleIn(v, s.Flags.Namespace) }), nil
+	}
 	return &cli.Command{
 		Meta: m, Name: "volume list", Namespaced: true,
 		Synopsis: "List volumes on all nodes",
@@ -19,38 +26,53 @@ Lists volumes on all nodes, with their owner, their approximate size and the age
 ends with the trash: data that was deleted or replaced.`,
 		Example: "$ cube volume list",
 		Flags:   read.Declare,
-		Run: cli.ReadAndShow(&read, "listing volumes", func(ctx context.Context, s *cli.Session, c api.Cluster,
-			_ []string) ([]*api.VolumeView, error) {
-			all, err := cli.QueryList(ctx, s, &read, c, api.CapRead, c.ListVolumes)
-			return slices.DeleteFunc(all, func(v *api.VolumeView) bool {
-				return s.Flags.Namespace != "" && !usableIn(v, s.Flags.Namespace)
-			}), err
-		}, printVolumes),
+		Run:     cli.ReadAndShow(&read, "listing volumes", fetch, printVolumes),
 	}
 }
 
 func printVolumes(s *cli.Session, f cli.Format, all []*api.VolumeView) {
-	defer printTrash(s, f, all)
-	all = slices.DeleteFunc(slices.Clone(all), (*api.VolumeView).Deleted)
+	existing := slices.DeleteFunc(slices.Clone(all), (*api.VolumeView).Deleted)
+	printVolumeTable(s, f, existing)
+	printTrash(s, f, all)
+}
+
+func printVolumeTable(s *cli.Session, f cli.Format, all []*api.VolumeView) {
 	if len(all) == 0 {
 		s.Print("No volumes. Cube creates one when you run a task that has a volume block\n")
 		return
 	}
 	t := cli.NewTable("Name", "Node", "Job", "Access", "Size", "Backup", "Used By", "Source", "Path")
-	if slices.ContainsFunc(all, func(v *api.VolumeView) bool { return v.Namespaces.String() != api.DefaultNamespace }) {
+	showNamespaces := slices.ContainsFunc(all, func(v *api.VolumeView) bool {
+		return v.Namespaces.String() != api.DefaultNamespace
+	})
+	if showNamespaces {
 		t = cli.NewTable(append(t.Header, "Namespaces")...)
 	}
-	t.NoTruncate, t.Optional = []string{"Name", "Node", "Size", "Backup"}, []string{"Path", "Source"}
+	t.NoTruncate = []string{"Name", "Node", "Size", "Backup"}
+	t.Optional = []string{"Path", "Source"}
 	for _, v := range all {
-		namespaces := v.Namespaces.String()
-		if v.Gone {
-			namespaces = ""
-		}
-		t.Add(v.Name, show.VolumeNode(v), v.Label.Owner, show.AccessText(v), show.VolumeSize(v), show.LastBackup(f, v),
+		cells := []string{
+			v.Name,
+			show.VolumeNode(v),
+			v.Label.Owner,
+			show.AccessText(v),
+			show.VolumeSize(v),
+			show.LastBackup(f, v),
 			show.UsedBy(v),
-			show.VolumeSource(v), v.Path, namespaces)
+			show.VolumeSource(v),
+			v.Path,
+		}
+		if showNamespaces {
+			namespaces := v.Namespaces.String()
+			if v.Gone {
+				namespaces = ""
+			}
+			cells = append(cells, namespaces)
+		}
+		t.Add(cells...)
 	}
-	if slices.ContainsFunc(all, func(v *api.VolumeView) bool { return v.Rehearsal != nil }) {
+	showRehearsal := slices.ContainsFunc(all, func(v *api.VolumeView) bool { return v.Rehearsal != nil })
+	if showRehearsal {
 		at := slices.Index(t.Header, "Backup") + 1
 		t.Header = slices.Insert(t.Header, at, "Rehearsal")
 		t.NoTruncate = append(t.NoTruncate, "Rehearsal")

@@ -112,14 +112,15 @@ func moveVolumes(ctx context.Context, s *cli.Session, cluster api.Cluster, o *vo
 	ctx, stop := s.Interrupt(ctx)
 	defer stop()
 	var result error
-	waits := !o.cancel && !o.detach
-	for i := 0; waits && i < len(moves); i++ {
-		if err := wait.ForVolumeMove(ctx, m, cluster, moves[i]); err != nil {
-			return cli.Failed(err, "reading move status for volume %q", names[i])
-		}
-		printMoveResult(ctx, m, cluster, moves[i])
-		if moves[i].Failure != "" {
-			result = cli.ExitCode(cli.ExitNotPlaced)
+	if !o.cancel && !o.detach {
+		for i, move := range moves {
+			if err := wait.ForVolumeMove(ctx, m, cluster, move); err != nil {
+				return cli.Failed(err, "reading move status for volume %q", names[i])
+			}
+			printMoveResult(ctx, m, cluster, move)
+			if move.Failure != "" {
+				result = cli.ExitCode(cli.ExitNotPlaced)
+			}
 		}
 	}
 	if _, err := o.read.Emit(s, moves); err != nil {

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -47,7 +46,8 @@ func isOnNode(v *api.VolumeView, node string) bool {
 	return api.VolumeLocation{Node: node}.Matches(v.NodeID, v.NodeName)
 }
 
-// checkDestination returns an error if the node would refuse one of several volumes. It only sees one at a time.
+// checkDestination returns an error if the node would refuse one of the volumes. Each volume is moved by a
+// separate request, so a later refusal would come after the first moves have begun.
 func checkDestination(all []*api.VolumeView, to string, names []string) error {
 	for _, v := range all {
 		if !slices.Contains(names, v.Name) || !isOnNode(v, to) {
@@ -91,9 +91,11 @@ func checkWholeJobs(ctx context.Context, cluster api.Cluster, all []*api.VolumeV
 			return err
 		}
 		if err == nil && j.Job.Together {
-			return cmp.Or[error](checkDestination(all, r.To, left[name]),
-				api.Errorf(api.CodeConflict, "job %s runs together on one node. To move all of its volumes, run 'cube volume move -to %s %s'", name, r.To,
-					strings.Join(slices.Concat(names, left[name]), " ")))
+			if err := checkDestination(all, r.To, left[name]); err != nil {
+				return err
+			}
+			allNames := strings.Join(slices.Concat(names, left[name]), " ")
+			return api.Errorf(api.CodeConflict, "job %s runs together on one node. To move all of its volumes, run 'cube volume move -to %s %s'", name, r.To, allNames)
 		}
 	}
 	return nil

@@ -33,17 +33,17 @@ $ cube volume recover -accept-loss db-data_db db-data 7c1e04b9`,
 			cli.NoUndoVar(f, &r.NoUndo)
 			o.declare(f)
 		},
-		Run: cli.OnCluster(&o.read, "recovering volume", func(ctx context.Context, s *cli.Session, c api.Cluster,
-			args []string) error {
-			if len(args) > 1 {
-				r.Copy = args[1]
-			}
-			move, err := changeVolume(ctx, s, c, r.Node, args[0], c.RecoverVolume, r)
-			if err != nil {
-				return err
-			}
-			return o.follow(ctx, s, c, move, fmt.Sprintf("copy %.8s", move.Backup.ID))
-		}),
+		Run: cli.OnCluster(&o.read, "recovering volume",
+			func(ctx context.Context, s *cli.Session, c api.Cluster, args []string) error {
+				if len(args) > 1 {
+					r.Copy = args[1]
+				}
+				move, err := changeVolume(ctx, s, c, r.Node, args[0], c.RecoverVolume, r)
+				if err != nil {
+					return err
+				}
+				return o.follow(ctx, s, c, move, fmt.Sprintf("copy %.8s", move.Backup.ID))
+			}),
 	}
 }
 
@@ -58,7 +58,8 @@ const trashTime = "2006-01-02 15:04 MST"
 // printTrash lists the copies in the nodes' trash, if there are any.
 func printTrash(s *cli.Session, f cli.Format, volumes []*api.VolumeView) {
 	t := cli.NewTable("Name", "Copy", "Node", "Size", "Why", "Kept Until", "Path")
-	t.NoTruncate, t.Optional = []string{"Name", "Copy"}, []string{"Path"}
+	t.NoTruncate = []string{"Name", "Copy"}
+	t.Optional = []string{"Path"}
 	for _, v := range volumes {
 		for _, c := range v.Trash {
 			why := "replaced "

@@ -34,22 +34,22 @@ job, use 'cube volume handover'.`,
 			f.StringVar(&on.Node, "node", "", "`Node` where the data was stored (name or ID).")
 			read.DeclareData(f)
 		},
-		Run: cli.ReadAndShow(&read, "releasing volume %q", func(ctx context.Context, s *cli.Session, c api.Cluster,
-			args []string) (*api.VolumeView, error) {
-			return changeVolume(ctx, s, c, on.Node, args[0], c.ReleaseVolume, on)
-		}, func(s *cli.Session, _ cli.Format, v *api.VolumeView) {
-			if path.IsAbs(v.Name) {
-				s.Print(cli.Printable("Released "+v.Name+" on node "+show.VolumeNode(v)+": "+show.BoundTo(v)+
-					" can now start on another node") + "\n")
-				return
-			}
-			effect := releaseEffect(v)
-			intact := v.NodeStatus == api.NodeReady && !v.Gone && v.Problem == nil
-			if len(v.Bindings) == 0 || intact {
-				effect = "the directory keeps its files, and belongs to no job"
-			}
-			s.Print(cli.Printable("Released volume "+v.Name+" on node "+show.VolumeNode(v)+": "+effect) + "\n")
-		}),
+		Run: cli.ReadAndShow(&read, "releasing volume %q",
+			func(ctx context.Context, s *cli.Session, c api.Cluster, args []string) (*api.VolumeView, error) {
+				return changeVolume(ctx, s, c, on.Node, args[0], c.ReleaseVolume, on)
+			}, func(s *cli.Session, _ cli.Format, v *api.VolumeView) {
+				if path.IsAbs(v.Name) {
+					s.Print(cli.Printable("Released "+v.Name+" on node "+show.VolumeNode(v)+": "+show.BoundTo(v)+
+						" can now start on another node") + "\n")
+					return
+				}
+				effect := releaseEffect(v)
+				intact := v.NodeStatus == api.NodeReady && !v.Gone && v.Problem == nil
+				if len(v.Bindings) == 0 || intact {
+					effect = "the directory keeps its files, and belongs to no job"
+				}
+				s.Print(cli.Printable("Released volume "+v.Name+" on node "+show.VolumeNode(v)+": "+effect) + "\n")
+			}),
 	}
 }
 

@@ -110,7 +110,8 @@ func (o *restoreWaitFlags) follow(ctx context.Context, s *cli.Session, c api.Clu
 
 // logUndoHints says how to get back the data that a move has replaced.
 func logUndoHints(ctx context.Context, m *wait.Monitor, c api.Cluster, move *api.VolumeMove) {
-	volumes, _, _ := c.ListVolumes(ctx, api.Query{Prefix: move.Volume.Name}) // 'cube volume list' says the same.
+	// Ignore an error, because 'cube volume list' also shows the trash.
+	volumes, _, _ := c.ListVolumes(ctx, api.Query{Prefix: move.Volume.Name})
 	for _, v := range volumes {
 		for _, t := range v.Trash {
 			if t.Move == move.ID {

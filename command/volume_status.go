@@ -23,38 +23,38 @@ func newVolumeStatus(m *cli.Meta) *cli.Command {
 Shows a volume and the instances that use it. If multiple nodes have a volume with this name, shows all of them.`,
 		Example: "$ cube volume status db-data",
 		Flags:   read.Declare,
-		Run: cli.ReadAndShow(&read, "reading volume %q", func(ctx context.Context, s *cli.Session, c api.Cluster,
-			args []string) ([]*api.VolumeView, error) {
-			namespace, name, err := splitVolumeName(s, args[0])
-			if err != nil {
-				return nil, err
-			}
-			all, err := cli.Query(ctx, s, &read, func(ctx context.Context, q api.Query) ([]*api.VolumeView,
-				api.ReadMeta, error) {
-				q.Prefix = name
-				return c.ListVolumes(ctx, q)
-			})
-			found := slices.DeleteFunc(all, func(v *api.VolumeView) bool {
-				named := v.Name == name || v.Label.Source == name
-				return !named || !visibleIn(v, namespace)
-			})
-			if err == nil && len(found) == 0 {
-				err = api.Errorf(api.CodeNotFound, "volume %q not found", args[0])
-			}
-			return found, err
-		}, func(s *cli.Session, f cli.Format, found []*api.VolumeView) {
-			existing := slices.DeleteFunc(slices.Clone(found), (*api.VolumeView).Deleted)
-			if len(existing) == 0 {
-				s.Print("The volume was deleted\n")
-			}
-			defer printTrash(s, f, found)
-			for i, v := range existing {
-				if i > 0 {
-					s.Print("\n")
+		Run: cli.ReadAndShow(&read, "reading volume %q",
+			func(ctx context.Context, s *cli.Session, c api.Cluster, args []string) ([]*api.VolumeView, error) {
+				namespace, name, err := splitVolumeName(s, args[0])
+				if err != nil {
+					return nil, err
 				}
-				printVolume(s, f, v)
-			}
-		}),
+				all, err := cli.Query(ctx, s, &read,
+					func(ctx context.Context, q api.Query) ([]*api.VolumeView, api.ReadMeta, error) {
+						q.Prefix = name
+						return c.ListVolumes(ctx, q)
+					})
+				found := slices.DeleteFunc(all, func(v *api.VolumeView) bool {
+					named := v.Name == name || v.Label.Source == name
+					return !named || !visibleIn(v, namespace)
+				})
+				if err == nil && len(found) == 0 {
+					err = api.Errorf(api.CodeNotFound, "volume %q not found", args[0])
+				}
+				return found, err
+			}, func(s *cli.Session, f cli.Format, found []*api.VolumeView) {
+				existing := slices.DeleteFunc(slices.Clone(found), (*api.VolumeView).Deleted)
+				if len(existing) == 0 {
+					s.Print("The volume was deleted\n")
+				}
+				for i, v := range existing {
+					if i > 0 {
+						s.Print("\n")
+					}
+					printVolume(s, f, v)
+				}
+				printTrash(s, f, found)
+			}),
 	}
 }
 
@@ -135,7 +135,7 @@ func printBackupStatus(s *cli.Session, f cli.Format, store api.VolumeBackupStatu
 }
 
 func logPeriod(s *cli.Session, l *api.LogBackupStatus) string {
-	since := localMoment(s, l.Since.Add(time.Second))
+	since := localMoment(s, l.Since.Add(time.Second)) // localMoment drops fractions, so round up.
 	switch {
 	case l.Starting:
 		return "waiting for PostgreSQL to accept connections"

@@ -59,7 +59,9 @@ func (c *Config) completeAddresses() error {
 	}
 	if c.Network == nil {
 		network := hostNetwork{join: c.Join}
-		if c.Advertise == "" { // Otherwise the second start would take it for the default, and listen differently.
+		// If Advertise is set, the earlier address is that setting. It must not become the default address, or the
+		// second start could choose another Bind than the first.
+		if c.Advertise == "" {
 			network.earlier = c.EarlierAddresses().Own
 		}
 		c.Network = network
@@ -112,8 +114,9 @@ func (c *Config) EarlierAddresses() address.Record {
 	return cmp.Or(server, client)
 }
 
-// MachineAddress returns the address that tells this machine from a copy of it. That is Advertise if the machine has
-// that address. Otherwise, it is only a setting, which a copy has too. The configuration must be complete.
+// MachineAddress returns an address that differs between this machine and a copy of it. It returns Advertise if one of
+// the machine's interfaces has that address. Otherwise, it returns the default address, because a copy has the same
+// Advertise setting. The configuration must be complete.
 func (c *Config) MachineAddress() netip.Addr {
 	advertise := address.Of(c.Advertise)
 	if _, isHost := c.Network.(hostNetwork); !isHost {

@@ -76,7 +76,7 @@ func (c *Config) checkJoin() error {
 		return fmt.Errorf("-join cannot be used with -dev, which starts a standalone cluster")
 	}
 	for _, address := range c.Join {
-		// The advice leaves the port out, because that of a URL is the HTTP API's.
+		// The advice omits the port. A URL has the port of the HTTP API, but -join needs the gossip port.
 		if u, err := url.Parse(address); err == nil && u.Hostname() != "" {
 			return fmt.Errorf("-join takes a server's address, not a URL: use -join %s", u.Hostname())
 		}

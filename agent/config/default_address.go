@@ -36,7 +36,8 @@ func (h hostNetwork) defaultAddress(all []hostAddress, route net.IP) (advertise,
 	if slices.ContainsFunc(all, h.isEarlier) {
 		return h.earlier.String(), public
 	}
-	// A cluster on public addresses may not reach a VPN that was added since.
+	// If the earlier address was public, prefer the new public one. The other agents may not reach a private address,
+	// such as that of a VPN that was added later.
 	now := address.Of(route.String())
 	stillPublic := address.IsPublic(h.earlier) && address.IsPublic(now)
 	if stillPublic && now.Is4() == h.earlier.Is4() {
@@ -90,7 +91,7 @@ func isPrivateIPv4(ip net.IP) bool { return ip.To4() != nil && !isPublic(ip) }
 func hostAddresses() (all []hostAddress) {
 	devices, _ := net.Interfaces() // Without the list, the agent stays on loopback and says so.
 	for _, device := range devices {
-		if device.Flags&(net.FlagUp|net.FlagLoopback) != net.FlagUp {
+		if device.Flags&net.FlagUp == 0 || device.Flags&net.FlagLoopback != 0 {
 			continue
 		}
 		addresses, _ := device.Addrs() // a deleted interface has none
@@ -117,6 +118,7 @@ func (h hostNetwork) routeToCluster() net.IP { return sourceAddress(h.join...) }
 // sourceAddress returns the address from which this machine would reach the first host that it has a route to, or nil.
 // It prefers IPv4. Connecting a UDP socket does not send any packets.
 func sourceAddress(hosts ...string) net.IP {
+	const anyPort = "9"
 	ctx, cancel := context.WithTimeout(context.Background(), joinLookupTimeout)
 	defer cancel()
 	for _, network := range []string{"udp4", "udp6"} {
@@ -124,7 +126,7 @@ func sourceAddress(hosts ...string) net.IP {
 			if bare, _, err := net.SplitHostPort(host); err == nil {
 				host = bare
 			}
-			c, err := new(net.Dialer).DialContext(ctx, network, net.JoinHostPort(host, "9"))
+			c, err := new(net.Dialer).DialContext(ctx, network, net.JoinHostPort(host, anyPort))
 			if err != nil {
 				continue
 			}

@@ -37,7 +37,7 @@ func (f *edgeFile) apply(agent *Config) error {
 	}
 	for _, text := range f.TrustedProxies {
 		network, err := netip.ParsePrefix(text)
-		if address, notAddress := netip.ParseAddr(text); notAddress == nil {
+		if address, addressErr := netip.ParseAddr(text); addressErr == nil {
 			network, err = address.Prefix(address.BitLen())
 		}
 		if err != nil {
@@ -87,7 +87,7 @@ func (c *Config) completeEdge() error {
 			return errors.New("edge.http_port and edge.https_port must be different")
 		}
 	}
-	// A node that is no edge gets the default too, because it can become one later.
+	// A node that is not an edge gets the default too, because it can become one later.
 	e.Bind = cmp.Or(e.Bind, c.Bind)
 	if address, _ := netip.ParseAddr(e.Bind); address.IsUnspecified() {
 		e.Bind = ""

@@ -54,7 +54,8 @@ func (c *Config) completeWithPosition(complete func(*Config) error) error {
 func (c *Config) mergeWithPosition(s source) error {
 	before := *c
 	err := c.mergeSource(s)
-	if _, hasPosition := errors.AsType[syntaxError](err); err == nil || hasPosition {
+	_, hasPosition := errors.AsType[syntaxError](err)
+	if err == nil || hasPosition {
 		return err
 	}
 	search := positionSearch{message: err.Error(), check: func() error {
@@ -66,7 +67,10 @@ func (c *Config) mergeWithPosition(s source) error {
 		return err
 	}}
 	if line := search.line(s.body); line > 0 {
-		if located := before.mergeSource(source{fmt.Sprintf("%s:%d", s.path, line), s.body}); located != nil {
+		// Errors start with the source's path. So merge again, with the line number as part of the path.
+		withLine := source{path: fmt.Sprintf("%s:%d", s.path, line), body: s.body}
+		located := before.mergeSource(withLine)
+		if located != nil {
 			return located
 		}
 	}

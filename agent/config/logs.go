@@ -29,7 +29,10 @@ func (f *clientFile) applyLogs(c *Client) error {
 	}
 	l := f.Logs
 	err := l.applyLimits(&c.LogLimits)
-	if onlyLimits := l.MaxAge+l.MaxSize != "" && l.To+l.CredentialsFile+l.CAFile == ""; err == nil && !onlyLimits {
+	setsLimits := l.MaxAge != "" || l.MaxSize != ""
+	setsTarget := l.To != "" || l.CredentialsFile != "" || l.CAFile != ""
+	onlyLimits := setsLimits && !setsTarget
+	if err == nil && !onlyLimits {
 		c.Logs, err = l.target()
 	}
 	if err != nil {

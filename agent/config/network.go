@@ -85,7 +85,8 @@ func (h hostNetwork) FollowAddress(address string) (replacement func() string) {
 				return earlier
 			}
 		}
-		// Binding is much cheaper than listing the interfaces, of which each container has one.
+		// Check whether the machine still has the address by binding to it. Listing the interfaces costs much more,
+		// because each container has one.
 		c, err := net.ListenPacket("udp", net.JoinHostPort(address, "0"))
 		if err == nil {
 			c.Close()

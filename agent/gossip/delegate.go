@@ -24,7 +24,12 @@ func (d *delegate) NodeMeta(int) []byte {
 
 // NotifyMsg handles a leave message and rebroadcasts it if it hasn't been seen before.
 func (d *delegate) NotifyMsg(b []byte) {
-	if m, ok := decodeLeaveMessage(b); ok && d.p.table.markLeaving(m.name, m.incarnation) {
+	m, ok := decodeLeaveMessage(b)
+	if !ok {
+		return
+	}
+	isNew := d.p.table.markLeaving(m.name, m.incarnation)
+	if isNew {
 		d.p.leaveMessages.QueueBroadcast(m)
 	}
 }

@@ -124,7 +124,8 @@ func (c *encryptedConn) writeRecord(plaintext []byte) error {
 		return err
 	}
 	c.sent++
-	_, err = c.Conn.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(sealed))), sealed...))
+	size := binary.BigEndian.AppendUint16(nil, uint16(len(sealed)))
+	_, err = c.Conn.Write(append(size, sealed...))
 	return err
 }
 
@@ -134,7 +135,8 @@ func (c *encryptedConn) readRecord() (err error) {
 		return err
 	}
 	// Let the buffer grow as data arrives, because the size hasn't been authenticated.
-	sealed, err := io.ReadAll(io.LimitReader(c.Conn, int64(binary.BigEndian.Uint16(size[:]))))
+	length := int64(binary.BigEndian.Uint16(size[:]))
+	sealed, err := io.ReadAll(io.LimitReader(c.Conn, length))
 	if err != nil {
 		return err
 	}

@@ -110,7 +110,7 @@ func (p *Pool) stayJoined(ctx context.Context, join []string) {
 	}
 }
 
-// warnRetrying logs the failures, unless the throttle has let others through recently.
+// warnRetrying logs the failures, unless it has logged failures recently.
 func (p *Pool) warnRetrying(throttle *rate.Sometimes, failed []joinError) {
 	if len(failed) == 0 {
 		return
@@ -154,8 +154,9 @@ func (p *Pool) missing(addrs []string) []string {
 	return slices.DeleteFunc(slices.Compact(targets), func(t string) bool { return alive[t] })
 }
 
-// joinOneFirst is like joinAll, but gives a random target a head start, and then skips the members that it knew about.
-// An exchange carries the whole member list, so a fleet that starts at once must not ask every server for it.
+// joinOneFirst is like joinAll, but gives one random target a head start. It then skips the members that this target
+// has reported as alive. Each exchange carries the whole member list, so many clients that start at once must not all
+// ask every server.
 func (p *Pool) joinOneFirst(ctx context.Context, targets []string) (reached int, failed []joinError) {
 	if len(targets) == 0 {
 		return 0, nil
@@ -217,7 +218,8 @@ func (p *Pool) joinAll(ctx context.Context, targets []string) (reached int, fail
 	return reached, failed
 }
 
-// joinOne exchanges state with the agent at target. If no member admits to that address, it finds out whose it is.
+// joinOne exchanges state with the agent at target. If no live member announces that address, it may be a server's
+// external address. askForServers then records which server it belongs to.
 func (p *Pool) joinOne(target string) error {
 	if _, err := p.list.Join([]string{target}); err != nil {
 		return err

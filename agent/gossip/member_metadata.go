@@ -46,7 +46,8 @@ func encodeMeta(m api.Member, incarnation uint64) ([]byte, error) {
 		b = append(append(b, byte(len(s))), s...)
 	}
 	external := address.Of(m.ExternalAddress).AsSlice()
-	available := min(memberlist.MetaMaxSize-len(b)-len(m.StateVersions)-len(external)-3, 255)
+	const lengthBytes = 3 // one each for the name, the state versions and the external address
+	available := min(memberlist.MetaMaxSize-len(b)-len(m.StateVersions)-len(external)-lengthBytes, 255)
 	if available < 0 || len(m.StateVersions) > 255 {
 		return nil, api.Errorf(api.CodeTooLarge,
 			"datacenter, version, addresses and IDs must not exceed %d bytes in total, got %d",
@@ -88,15 +89,16 @@ func decodeNode(n *memberlist.Node) (m api.Member, incarnation uint64, err error
 	}
 	m.Expect = int(min(expect, 1<<16))
 	for _, s := range []*string{&m.Datacenter, &m.Version, &m.RPCAddr, &m.HTTPAddr, &m.ClusterID, &m.NodeID, &m.Name} {
-		if len(b) == 0 || len(b) < 1+int(b[0]) {
+		field, rest, ok := cutField(b)
+		if !ok {
 			return m, 0, fmt.Errorf("invalid metadata for member %s", n.Name)
 		}
-		*s = strings.ToValidUTF8(string(b[1:1+int(b[0])]), "?")
-		b = b[1+int(b[0]):]
+		*s = strings.ToValidUTF8(string(field), "?")
+		b = rest
 	}
-	if len(b) > 0 && len(b) > int(b[0]) {
-		m.StateVersions = strings.ToValidUTF8(string(b[1:1+int(b[0])]), "?")
-		m.ExternalAddress = decodeExternal(b[1+int(b[0]):])
+	if field, rest, ok := cutField(b); ok {
+		m.StateVersions = strings.ToValidUTF8(string(field), "?")
+		m.ExternalAddress = decodeExternal(rest)
 	}
 	if m.NodeID == "" && m.Role == api.RoleClient {
 		m.NodeID = m.ID
@@ -104,9 +106,21 @@ func decodeNode(n *memberlist.Node) (m api.Member, incarnation uint64, err error
 	return m, incarnation, nil
 }
 
+// cutField splits b after its first field, which has a one-byte length prefix. ok is false if b is too short.
+func cutField(b []byte) (field, rest []byte, ok bool) {
+	if len(b) == 0 {
+		return nil, nil, false
+	}
+	end := 1 + int(b[0])
+	if len(b) < end {
+		return nil, nil, false
+	}
+	return b[1:end], b[end:], true
+}
+
 func decodeExternal(b []byte) string {
-	if len(b) > 0 && len(b) > int(b[0]) {
-		if a, _ := netip.AddrFromSlice(b[1 : 1+int(b[0])]); a.IsGlobalUnicast() {
+	if field, _, ok := cutField(b); ok {
+		if a, _ := netip.AddrFromSlice(field); a.IsGlobalUnicast() {
 			return a.Unmap().String()
 		}
 	}

@@ -20,8 +20,9 @@ const (
 	errorPause = 50 * time.Millisecond
 )
 
-// netTransport is gossip over TCP and UDP. memberlist's own allocates 64 KiB for each packet, also for a stranger's
-// single byte. A few megabits of those would keep the garbage collector so busy that real packets get lost.
+// netTransport carries gossip over TCP and UDP. It replaces memberlist's transport, which allocates 64 KiB for every
+// packet, even for one byte from a stranger. A few megabits of such packets would keep the garbage collector so busy
+// that real packets get lost.
 type netTransport struct {
 	tcp     *net.TCPListener
 	udp     *net.UDPConn
@@ -37,7 +38,8 @@ func newNetTransport(bind netip.AddrPort) (*netTransport, error) {
 		return nil, err
 	}
 	t := &netTransport{tcp: tcp, streams: make(chan net.Conn), packets: make(chan *memberlist.Packet)}
-	t.udp, err = net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(bind.Addr(), t.bound().Port())))
+	samePort := netip.AddrPortFrom(bind.Addr(), t.bound().Port())
+	t.udp, err = net.ListenUDP("udp", net.UDPAddrFromAddrPort(samePort))
 	if err != nil {
 		tcp.Close()
 		return nil, err

@@ -112,7 +112,8 @@ func (g *filteredTransport) WriteTo(b []byte, addr string) (time.Time, error) {
 	return g.WriteToAddress(b, memberlist.Address{Addr: addr})
 }
 
-// WriteToAddress encrypts and sends a packet.
+// WriteToAddress encrypts a packet, and sends it to every address that may lead to the member. It succeeds if one send
+// succeeds. Otherwise, it returns the first error.
 func (g *filteredTransport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, error) {
 	sealed, err := g.keys.seal(packetLabel, b)
 	if err != nil {

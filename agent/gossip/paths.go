@@ -17,8 +17,8 @@ const (
 	maxJoinedAt = 64
 )
 
-// paths chooses between the own and the external address of other members. memberlist only knows the first. It is safe
-// for concurrent use.
+// paths chooses whether to reach a member at its own address or at its external address. memberlist only knows the own
+// address. A paths is safe for concurrent use.
 type paths struct {
 	self *address.Book
 
@@ -36,7 +36,8 @@ func (p *paths) addressesOf(m api.Member) []string {
 	own, self := m.GossipAddr, p.self.Record()
 	host := address.Of(p.externalOf(m))
 	sameMachine := !self.External.IsValid() && address.Of(own) == self.Own
-	sameNetwork := sameMachine || host == self.External // Many routers don't lead back into their own network.
+	// Many routers don't forward packets from inside their network to their own external address.
+	sameNetwork := sameMachine || host == self.External
 	if !host.IsValid() || sameNetwork {
 		return []string{own}
 	}
@@ -72,7 +73,8 @@ func (p *paths) works(addr string) bool {
 	return time.Since(at) < pathLifetime
 }
 
-// noteSender records an authentic packet. Anyone can replay it from elsewhere, so it never adds an address.
+// noteSender records that an authentic packet has come from an address. It ignores addresses that are not watched,
+// because anyone can replay a packet from another address.
 func (p *paths) noteSender(from net.Addr) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

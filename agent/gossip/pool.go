@@ -241,19 +241,23 @@ func (p *Pool) Run(ctx context.Context, join []string) error {
 func (p *Pool) deliver(ctx context.Context) {
 	var saved []string
 	for {
-		servers := false
-		for m, ok := p.table.next(); ok; m, ok = p.table.next() {
+		serverChanged := false
+		for {
+			m, ok := p.table.next()
+			if !ok {
+				break
+			}
 			if otherCluster(p.cluster(), m.ClusterID) {
 				continue
 			}
-			servers = servers || m.Role == api.RoleServer
+			serverChanged = serverChanged || m.Role == api.RoleServer
 			select {
 			case p.events <- model.MemberEvent{Member: m}:
 			case <-ctx.Done():
 				return
 			}
 		}
-		if servers && p.saveServers != nil {
+		if serverChanged && p.saveServers != nil {
 			if now := p.otherServers(); len(now) > 0 && !slices.Equal(now, saved) {
 				p.saveServers(now)
 				saved = now

@@ -24,7 +24,8 @@ const selfPrefix = "self="
 // detourSeparator stands between a server's own address and the one at which the responder has joined it.
 const detourSeparator = ">"
 
-// detours passes on what gossip doesn't say: the addresses of servers that only their clients know.
+// detours returns extra fields for a discovery response. They cover the servers that announce no external address, but
+// that this agent has reached at one. Gossip doesn't carry those addresses.
 func (p *Pool) detours() (fields []string) {
 	for _, m := range p.table.servers(p.cluster()) {
 		own := address.Of(m.GossipAddr)
@@ -97,14 +98,16 @@ func (p *Pool) askForServers(target string) ([]string, error) {
 	for _, field := range servers {
 		first, second, _ := strings.Cut(field, detourSeparator)
 		own, at := address.Of(first), address.Of(second)
-		if address.CanBeExternal(own, at) && len(p.keys()) == 0 { // A member asks the servers themselves.
+		// Only an agent without a key accepts a detour from another agent. A member asks the servers themselves.
+		if address.CanBeExternal(own, at) && len(p.keys()) == 0 {
 			p.paths.noteReached(own, at)
 		}
 	}
-	return slices.DeleteFunc(servers, func(addr string) bool {
-		_, err := netip.ParseAddrPort(addr)
+	notAddress := func(field string) bool {
+		_, err := netip.ParseAddrPort(field)
 		return err != nil
-	}), err
+	}
+	return slices.DeleteFunc(servers, notAddress), err
 }
 
 func readDiscovery(conn net.Conn) (fields []string, err error) {

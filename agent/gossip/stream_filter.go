@@ -47,7 +47,8 @@ func checkStream(conn io.Reader) (io.Reader, error) {
 		return r, nil
 	case msgPushPull:
 		var seen bytes.Buffer
-		if err := checkExchange(io.TeeReader(io.LimitReader(r, maxStateBytes), &seen)); err != nil {
+		exchange := io.TeeReader(io.LimitReader(r, maxStateBytes), &seen)
+		if err := checkExchange(exchange); err != nil {
 			return nil, fmt.Errorf("invalid gossip state exchange: %w", err)
 		}
 		return io.MultiReader(&seen, r), nil

@@ -103,7 +103,7 @@ func (c *Command) parse(g *GeneralFlags, args []string) ([]string, error) {
 		return nil, err
 	}
 	for i, a := range positional {
-		commandArgument := takesCommand && i >= 2
+		commandArgument := takesCommand && i >= 2 // The first two are the target and the command's name.
 		if a == "" && !commandArgument {
 			return nil, errors.New("arguments must not be empty")
 		}

@@ -88,7 +88,8 @@ func PredictJobs(m *Meta) complete.Predictor {
 		return rows, err
 	}, func(j *api.JobSummary) string { return j.Name })
 	return complete.PredictFunc(func(a complete.Args) (names []string) {
-		selected, prefixed := typedNamespace(m, a.Completed), strings.Contains(a.Last, ":")
+		selected := typedNamespace(m, a.Completed)
+		prefixed := strings.Contains(a.Last, ":")
 		for _, job := range all.Predict(a) {
 			namespace, name := api.SplitName(job)
 			if prefixed || namespace != selected {
@@ -111,7 +112,8 @@ func PredictJobs(m *Meta) complete.Predictor {
 
 // typedNamespace returns the namespace selected by a partially typed command line.
 func typedNamespace(m *Meta, words []string) string {
-	words = strings.Fields(strings.ReplaceAll(strings.Join(words, " "), "=", " "))
+	line := strings.Join(words, " ")
+	words = strings.Fields(strings.ReplaceAll(line, "=", " ")) // -namespace=x becomes two words
 	for i := len(words) - 1; i > 0; i-- {
 		if words[i-1] == "-namespace" || words[i-1] == "--namespace" {
 			return words[i]

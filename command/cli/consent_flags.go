@@ -8,7 +8,7 @@ import (
 	"cube/api"
 )
 
-// declareConsent declares the flags with which a user answers the guard. Every write of the command carries them.
+// declareConsent declares -accept-loss and -machine-is-off. The command sends their values with every write.
 func (c *Command) declareConsent(f *flag.FlagSet, consent *api.Consent) {
 	if c.MayLoseData {
 		f.Func("accept-loss", "`Name` of a volume or host path whose data this command may hide, split or discard. Without it, Cube refuses such a change and says what would be lost. Can be repeated.",

@@ -77,7 +77,7 @@ func (m *Meta) LoginClient(login SavedLogin, address string) (*rest.Client, erro
 	return rest.NewTokenClient(address, credential)
 }
 
-// environmentToken returns the token of CUBE_TOKEN or CUBE_TOKEN_FILE. Only the user sets those, and no project.
+// environmentToken returns the token of CUBE_TOKEN or CUBE_TOKEN_FILE. A project's files can't set them.
 func (m *Meta) environmentToken() (rest.Credential, error) {
 	return rest.CredentialFromEnvironment(m.Getenv, OpenFile)
 }

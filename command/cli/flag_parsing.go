@@ -49,7 +49,8 @@ func reorder(f *flag.FlagSet, args []string, takesCommand bool) (flags, rest []s
 	return flags, rest, nil
 }
 
-// checkNoTarget refuses a command without -- in front whose flags may be meant to say where it runs.
+// checkNoTarget checks a command that the user has typed without -- in front. It refuses flags such as -namespace,
+// because the user may have meant them for Cube, to choose where the command runs.
 func checkNoTarget(command []string) error {
 	for _, arg := range command {
 		flag, _, _ := strings.Cut(arg, "=")
@@ -80,7 +81,8 @@ func unknownFlag(f *flag.FlagSet, name string) error {
 
 // Nearest returns the candidate most similar to the given word, or "" if there is no close match.
 func Nearest(word string, candidates []string) string {
-	best, bestDistance := "", len(word)/3+2
+	best := ""
+	bestDistance := len(word)/3 + 2 // Allow one typo, plus one for every three letters.
 	for _, c := range candidates {
 		if d := levenshtein.Distance(word, c, nil); d < bestDistance {
 			best, bestDistance = c, d

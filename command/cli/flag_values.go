@@ -144,7 +144,8 @@ func (l *LifetimeFlag) Set(text string) error {
 	return nil
 }
 
-// NonEmpty keeps an unset shell variable from turning a flag off, which could deploy a branch to production.
+// NonEmpty returns a flag function that rejects an empty value. Otherwise, an unset shell variable would turn the flag
+// off, and that could deploy a branch to production.
 func NonEmpty(to *string) func(string) error {
 	return func(value string) error {
 		*to = value

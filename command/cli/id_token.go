@@ -20,7 +20,7 @@ import (
 // exchangeTimeout covers a slow runner, an election and a slow provider.
 const exchangeTimeout = 2 * time.Minute
 
-// With these, a job of GitHub Actions asks its runner for an ID token.
+// A GitHub Actions job uses these environment variables to ask its runner for an ID token.
 const (
 	runnerURLVariable   = "ACTIONS_ID_TOKEN_REQUEST_URL"
 	runnerTokenVariable = "ACTIONS_ID_TOKEN_REQUEST_TOKEN"
@@ -83,8 +83,8 @@ func (m *Meta) exchangeIDToken(address, root string) (*api.IssuedToken, error) {
 	})
 }
 
-// gitHubIDToken asks the runner of GitHub Actions. The pipeline names the audience. If the server did, it could obtain
-// the pipeline's access to another cluster or a cloud.
+// gitHubIDToken gets an ID token from the GitHub Actions runner. The audience comes from the pipeline, not from the
+// server. A server that chose the audience could get a token for another cluster or for a cloud provider.
 func (m *Meta) gitHubIDToken(ctx context.Context) (string, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, m.Getenv(runnerURLVariable), nil)
 	if err != nil || r.URL.Host == "" {
@@ -100,7 +100,9 @@ func (m *Meta) gitHubIDToken(ctx context.Context) (string, error) {
 	}
 	defer response.Body.Close()
 	var answer struct{ Value string }
-	if json.NewDecoder(io.LimitReader(response.Body, httpio.MaxJSONBody)).Decode(&answer) != nil || answer.Value == "" {
+	body := io.LimitReader(response.Body, httpio.MaxJSONBody)
+	err = json.NewDecoder(body).Decode(&answer)
+	if err != nil || answer.Value == "" {
 		return "", fmt.Errorf("the runner answered %s without a token", response.Status)
 	}
 	return answer.Value, nil

@@ -28,9 +28,10 @@ type SavedLogin struct {
 
 // loginFile returns the path of the login file, or "" if the user has no home directory.
 func (m *Meta) loginFile() string {
-	for _, dir := range [][2]string{{"XDG_CONFIG_HOME", ""}, {"APPDATA", ""}, {"HOME", ".config"}} {
-		if base := m.Getenv(dir[0]); filepath.IsAbs(base) {
-			return filepath.Join(base, dir[1], "cube", "logins.json")
+	places := []struct{ variable, subdirectory string }{{"XDG_CONFIG_HOME", ""}, {"APPDATA", ""}, {"HOME", ".config"}}
+	for _, place := range places {
+		if base := m.Getenv(place.variable); filepath.IsAbs(base) {
+			return filepath.Join(base, place.subdirectory, "cube", "logins.json")
 		}
 	}
 	return ""

@@ -18,7 +18,9 @@ func (s *Session) ShowWork(ctx context.Context, activity string) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var printing sync.WaitGroup
 	printing.Go(func() {
-		for elapsed := stillWorkingEvery; signal.Pause(ctx, stillWorkingEvery); elapsed += stillWorkingEvery {
+		var elapsed time.Duration
+		for signal.Pause(ctx, stillWorkingEvery) {
+			elapsed += stillWorkingEvery
 			fmt.Fprintf(s.Stderr, "Still %s (%s)\n", activity, brief.Duration(elapsed))
 		}
 	})

@@ -61,11 +61,14 @@ func openThroughRedirect(ctx context.Context, link string) error {
 		return err
 	}
 	path := "/" + rand.Text() // Requests from web pages also come from this user, so use an unguessable path.
+	fromThisUser := func(r *http.Request) bool {
+		return ConnectionOwner(r.RemoteAddr, l.Addr().String()) == strconv.Itoa(os.Geteuid())
+	}
 	done := make(chan struct{}, 1)
 	server := &http.Server{ReadHeaderTimeout: 5 * time.Second}
 	server.SetKeepAlivesEnabled(false)
 	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != path || ConnectionOwner(r.RemoteAddr, l.Addr().String()) != strconv.Itoa(os.Geteuid()) {
+		if r.URL.Path != path || !fromThisUser(r) {
 			http.Error(w, "To sign in, open the link printed by 'cube ui'.", http.StatusForbidden)
 			return
 		}

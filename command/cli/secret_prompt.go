@@ -33,7 +33,7 @@ func PromptSecret(terminal *os.File, out io.Writer, prompt string) ([]byte, erro
 			return nil, err
 		case r == ctrlC || r == ctrlD:
 			return nil, context.Canceled
-		case endOfLine && in.Buffered() > 1:
+		case endOfLine && in.Buffered() > 1: // One more byte may be the \n of a \r\n.
 			return nil, errors.New("the prompt accepts only one line. Pass longer values on standard input")
 		case endOfLine:
 			return []byte(string(line)), nil

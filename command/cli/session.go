@@ -17,7 +17,8 @@ type Session struct {
 	explainer Explainer // nil unless the command has called ExplainWith
 }
 
-// Explainer knows what the user wrote, where the servers only saw a file that the command generated from it.
+// Explainer relates the servers' messages to the files that the user wrote. A command needs one if it submits a
+// generated file, as it does for a Compose project.
 type Explainer interface {
 	// Relocate replaces the positions in an error or a warning with those that the user knows.
 	Relocate(message string) string

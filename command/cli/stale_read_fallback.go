@@ -15,7 +15,7 @@ func Query[T any](ctx context.Context, s *Session, r *ReadFlags,
 		return v, err
 	}
 	if LeaderUnavailable(err) {
-		if old, _, again := f(ctx, api.Query{Stale: true}); again == nil {
+		if old, _, staleErr := f(ctx, api.Query{Stale: true}); staleErr == nil {
 			why := "the cluster has no leader"
 			if api.CodeOf(err) == api.CodeUnavailable {
 				why = PrintableLines(err.Error())

@@ -10,6 +10,9 @@ import (
 // minColumn is the minimum width of a truncated column. It leaves room for a short ID.
 const minColumn = shortID
 
+// columnGap is the number of spaces between two columns.
+const columnGap = 2
+
 // Table renders aligned columns with a header. Unlike text/tabwriter, it can drop or truncate columns to fit the
 // terminal.
 type Table struct {
@@ -32,7 +35,7 @@ func (t *Table) ColorColumn(column int, paint func(string) string) {
 	t.color[column] = paint
 }
 
-// Add appends a row, filling missing and empty cells with t.blank. Leading spaces are preserved for indentation.
+// Add appends a row, filling missing and empty cells with t.Blank. Leading spaces are preserved for indentation.
 func (t *Table) Add(cells ...string) {
 	row := make([]string, len(t.Header))
 	for i := range row {
@@ -56,7 +59,7 @@ func (t *Table) Render(s Style, width int) string {
 			cell := ansi.Truncate(cells[column], widths[column], "…")
 			b.WriteString(paint(column, cell))
 			if i < len(columns)-1 {
-				b.WriteString(strings.Repeat(" ", widths[column]-ansi.StringWidth(cell)+2))
+				b.WriteString(strings.Repeat(" ", widths[column]-ansi.StringWidth(cell)+columnGap))
 			}
 		}
 		b.WriteString("\n")
@@ -76,14 +79,14 @@ func (t *Table) Render(s Style, width int) string {
 // fit chooses the columns to show and their widths.
 func (t *Table) fit(width int) (columns, widths []int) {
 	widths = make([]int, len(t.Header))
-	total := -2
+	total := -columnGap // The last column has no gap after it.
 	for i, h := range t.Header {
 		widths[i] = ansi.StringWidth(h)
 		for _, row := range t.Rows {
 			widths[i] = max(widths[i], ansi.StringWidth(row[i]))
 		}
 		columns = append(columns, i)
-		total += widths[i] + 2
+		total += widths[i] + columnGap
 	}
 	if width == 0 {
 		return columns, widths
@@ -97,7 +100,7 @@ func (t *Table) fit(width int) (columns, widths []int) {
 			continue
 		}
 		columns = slices.DeleteFunc(columns, func(c int) bool { return c == i })
-		total -= widths[i] + 2
+		total -= widths[i] + columnGap
 	}
 	for ; total > width; total-- {
 		widest := -1

@@ -89,8 +89,8 @@ func EscapeIf(terminal bool, w io.Writer) io.WriteCloser {
 	return &escapingWriter{to: w}
 }
 
-// GuardTerminals makes the standard streams escape all control codes except colors, if they are terminals. A command
-// that forgets to escape a text then can't hand over the terminal.
+// GuardTerminals makes the standard streams escape all control codes except colors, if they are terminals. So untrusted
+// text can't control the terminal, even if a command forgets to escape it.
 func (m *Meta) GuardTerminals() {
 	if m.IsTerminal() {
 		m.Stdout = &escapingWriter{to: m.Stdout, colors: true}

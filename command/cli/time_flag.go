@@ -17,7 +17,8 @@ func ParseSince(text string, now time.Time) (time.Time, error) {
 func ParseTimeFlag(name, text string, now time.Time) (time.Time, error) {
 	since, ok := time.Time{}, false
 	if number, inDays := strings.CutSuffix(text, "d"); inDays {
-		if days, err := strconv.ParseUint(number, 10, 14); err == nil {
+		const dayBits = 14 // allows up to 44 years, so the duration can't overflow
+		if days, err := strconv.ParseUint(number, 10, dayBits); err == nil {
 			return now.Add(-time.Duration(days) * 24 * time.Hour), nil
 		}
 	}
@@ -27,8 +28,9 @@ func ParseTimeFlag(name, text string, now time.Time) (time.Time, error) {
 		}
 		return now.Add(-ago), nil
 	}
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02 15:04:05", "2006-01-02T15:04",
-		"2006-01-02 15:04", time.DateOnly} {
+	dateLayouts := []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02 15:04:05", "2006-01-02T15:04",
+		"2006-01-02 15:04", time.DateOnly}
+	for _, layout := range dateLayouts {
 		if at, err := time.ParseInLocation(layout, text, now.Location()); err == nil {
 			since, ok = at, true
 		}
@@ -36,8 +38,8 @@ func ParseTimeFlag(name, text string, now time.Time) (time.Time, error) {
 	for _, layout := range []string{time.TimeOnly, "15:04"} {
 		if at, err := time.ParseInLocation(layout, text, now.Location()); err == nil {
 			year, month, day := now.Date()
-			since, ok = time.Date(year, month, day, at.Hour(), at.Minute(), at.Second(), at.Nanosecond(),
-				now.Location()), true
+			since = time.Date(year, month, day, at.Hour(), at.Minute(), at.Second(), at.Nanosecond(), now.Location())
+			ok = true
 		}
 	}
 	switch {

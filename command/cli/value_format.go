@@ -97,7 +97,10 @@ func MiBShare(used, total int64) string {
 	if total < 1024 {
 		return fmt.Sprintf("%d/%d MiB", used, total)
 	}
-	gib := func(mib int64) string { return strconv.FormatFloat(float64((mib*10+512)/1024)/10, 'f', -1, 64) }
+	gib := func(mib int64) string {
+		tenths := (mib*10 + 512) / 1024 // of a GiB, rounded to the nearest
+		return strconv.FormatFloat(float64(tenths)/10, 'f', -1, 64)
+	}
 	return gib(used) + "/" + gib(total) + " GiB"
 }
 
@@ -131,7 +134,8 @@ func ShellQuote(word string) string {
 		return (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z') || (r >= '0' && r <= '9') ||
 			strings.ContainsRune("-_./+:@%=", r)
 	}
-	if word != "" && strings.IndexFunc(word, func(r rune) bool { return !plain(r) }) < 0 {
+	allPlain := strings.TrimFunc(word, plain) == ""
+	if word != "" && allPlain {
 		return word
 	}
 	return Printable("'" + strings.ReplaceAll(word, "'", `'\''`) + "'")

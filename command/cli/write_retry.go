@@ -28,9 +28,11 @@ func Write[T any](ctx context.Context, s *Session, f func(context.Context, api.W
 // Retry repeats a request until the servers have been unable to take it for WriteTimeout, and says that it waits.
 func Retry[T any](ctx context.Context, s *Session, retryable func(err error, try int) bool,
 	request func() (T, error)) (T, error) {
-	return rest.Retry(ctx, rest.RetryPolicy{Retryable: retryable, Timeout: WriteTimeout, Waiting: func(err error) {
+	printWaiting := func(err error) {
 		fmt.Fprintf(s.Stderr, "Waiting for the servers: %s\n", Printable(err.Error()))
-	}}, request)
+	}
+	policy := rest.RetryPolicy{Retryable: retryable, Timeout: WriteTimeout, Waiting: printWaiting}
+	return rest.Retry(ctx, policy, request)
 }
 
 // WriteOnce is like Write for a change that a request ID doesn't protect. It only retries if nothing was written.

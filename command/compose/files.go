@@ -76,9 +76,11 @@ func (f *files) add(path, text string) error {
 	return nil
 }
 
-// parse returns the documents of a Compose file. Their keys are plain text, so that include has only one spelling.
+// parse returns the documents of a Compose file. It requires the top-level keys to be plain text, so that an alias or
+// a merge key can't hide an include.
 func parse(text string) (roots []*yaml.Node, _ error) {
-	for decoder := yaml.NewDecoder(strings.NewReader(text)); ; {
+	decoder := yaml.NewDecoder(strings.NewReader(text))
+	for {
 		var document yaml.Node
 		err := decoder.Decode(&document)
 		switch {
@@ -98,14 +100,15 @@ func parse(text string) (roots []*yaml.Node, _ error) {
 				return nil, fmt.Errorf("line %d: a key at the top must be plain text: write it out", key.Line)
 			}
 		}
-		if err := root.Decode(new(any)); err != nil { // A copy would have other line numbers.
+		// Find decoding errors now. compose-go may get a rewritten copy of the file, which has other line numbers.
+		if err := root.Decode(new(any)); err != nil {
 			return nil, err
 		}
 		roots = append(roots, root)
 	}
 }
 
-// position returns the last place that has as much of the key as any.
+// position returns where the longest prefix of a key is written. If several documents have that prefix, the last wins.
 func (f *files) position(key string) (file string, line int) {
 	file, line = f.documents[0].path, 1
 	least := len(key)
@@ -119,7 +122,10 @@ func (f *files) position(key string) (file string, line int) {
 
 // search returns the line of the longest prefix of key, and the length of the rest.
 func search(n *yaml.Node, key string) (line, left int) {
-	for i := 0; n.Kind == yaml.MappingNode && i+1 < len(n.Content); i += 2 {
+	if n.Kind != yaml.MappingNode {
+		return 0, len(key)
+	}
+	for i := 0; i+1 < len(n.Content); i += 2 { // Keys and values alternate.
 		if rest, ok := strings.CutPrefix(key, n.Content[i].Value+"."); ok {
 			line, left = search(n.Content[i+1], rest)
 			return cmp.Or(line, n.Content[i].Line), left

@@ -184,7 +184,8 @@ func Load(ctx context.Context, o Options) (*Project, error) {
 	}, nil
 }
 
-// secretFiles includes those of the services whose profile is off, because another may mount their directory.
+// secretFiles returns the paths of the project's env files and secrets. It includes the env files of services whose
+// profile is off, because another service may mount their directory.
 func (l *load) secretFiles(p *types.Project) []string {
 	paths := slices.Collect(maps.Keys(l.files.env))
 	for _, s := range p.DisabledServices {
@@ -206,13 +207,18 @@ func (l *load) startFiles() (start []types.ConfigFile, err error) {
 		path := filepath.Join(l.dir, filepath.Base(f.Name))
 		return []types.ConfigFile{{Filename: path}}, l.files.add(path, f.Text)
 	}
-	names := []string{cmp.Or(Find(l.dir), "compose.yaml"), firstIn(l.Exists, l.dir, "compose.override.yml",
-		"compose.override.yaml", "docker-compose.override.yml", "docker-compose.override.yaml")}
+	mainFile := cmp.Or(Find(l.dir), "compose.yaml")
+	overrideFile := firstIn(l.Exists, l.dir, "compose.override.yml", "compose.override.yaml",
+		"docker-compose.override.yml", "docker-compose.override.yaml")
+	names := []string{mainFile, overrideFile}
 	if list := l.variables.setting(consts.ComposeFilePath); list != "" {
 		separator := cmp.Or(l.variables.setting(consts.ComposePathSeparator), string(os.PathListSeparator))
 		names = strings.Split(list, separator)
 	}
-	for _, name := range slices.DeleteFunc(names, func(name string) bool { return name == "" }) {
+	for _, name := range names {
+		if name == "" {
+			continue
+		}
 		path := absolute(l.dir, name)
 		if _, err := l.files.readCompose(path); err != nil {
 			return nil, err
@@ -288,7 +294,7 @@ func (l *load) noteHostPath(mount string) (any, error) {
 // refusedIn leaves out the keys that have no value, or whose service is in a profile that is off.
 func (l *load) refusedIn(p *types.Project) (keys []string) {
 	for _, a := range l.refused {
-		parts := append(a.Path.Parts(), "")
+		parts := append(a.Path.Parts(), "") // A top-level key would have no parts[1].
 		_, off := p.DisabledServices[tree.Path(parts[1]).String()]
 		if off && parts[0] == "services" {
 			continue

@@ -48,7 +48,7 @@ func newReferences(f *files, v *variables) *references {
 
 func (r *references) close() {
 	for name := range r.originals {
-		_ = os.Remove(name) // Only the user can read it.
+		_ = os.Remove(name) // If a copy stays behind, only the user can read it.
 	}
 }
 
@@ -91,6 +91,7 @@ func (r *references) rewrite(s source) ([]byte, error) {
 	return encode(roots)
 }
 
+// number returns the number that stands for a reference in the rewritten text.
 func (r *references) number(resolve func() (any, error)) string {
 	r.numbered = append(r.numbered, resolve)
 	return strconv.Itoa(len(r.numbered) - 1)
@@ -109,8 +110,9 @@ func (r *references) numberIncludes(s source, root *yaml.Node) (found bool, _ er
 		list := &yaml.Node{Kind: yaml.SequenceNode}
 		for _, entry := range entries {
 			if !s.extended {
-				list.Content = append(list.Content, &yaml.Node{Kind: yaml.ScalarNode, Style: yaml.DoubleQuotedStyle,
-					Value: r.number(func() (any, error) { return r.include(s.dir, entry) })})
+				number := r.number(func() (any, error) { return r.include(s.dir, entry) })
+				item := &yaml.Node{Kind: yaml.ScalarNode, Style: yaml.DoubleQuotedStyle, Value: number}
+				list.Content = append(list.Content, item)
 			}
 		}
 		root.Content[i+1] = list
@@ -148,7 +150,8 @@ func (p *place) UnmarshalYAML(n *yaml.Node) error {
 func extendedFiles(root *yaml.Node) (nodes []*yaml.Node) {
 	type services map[string]struct{ Extends struct{ File place } }
 	var top struct{ Services, Jobs services }
-	_ = root.Decode(&top) // It skips values of other types. If that hides a file, resolve refuses its name.
+	// Decode skips values of an unexpected type. A file name in such a value gets no number, so resolve refuses it.
+	_ = root.Decode(&top)
 	for _, group := range []services{top.Services, top.Jobs} {
 		for _, s := range group {
 			if n := s.Extends.File.node; n != nil && !slices.Contains(nodes, n) {
@@ -205,7 +208,8 @@ func (r *references) locate(dir, name string) (string, error) {
 	return filepath.Clean(absolute(dir, name)), err
 }
 
-// include returns an entry that only names copies, and leaves compose-go no default to look for.
+// include rewrites an include entry so that it only names copies. It sets every key, so that compose-go doesn't look
+// for a default file.
 func (r *references) include(dir string, entry types.IncludeConfig) (any, error) {
 	if len(entry.Path) == 0 {
 		return nil, errors.New("an entry of include has no path: add one, or remove the entry")
@@ -295,7 +299,7 @@ func (r *references) write(original string, text []byte) (string, error) {
 	return f.Name(), errors.Join(err, f.Close())
 }
 
-// Accept implements loader.ResourceLoader. It leaves no name to compose-go's own loader.
+// Accept implements loader.ResourceLoader. It accepts every name, so compose-go never uses its own loader.
 func (r *references) Accept(string) bool { return true }
 
 // Load implements loader.ResourceLoader. The files of include are copies already.

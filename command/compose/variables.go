@@ -89,12 +89,17 @@ func (v *variables) substitute(text string, lookup template.Mapping) (string, er
 	}
 	v.marked, err = template.Substitute(text, func(name string) (string, bool) {
 		value, set := lookup(name)
-		if !set && !regexp.MustCompile(`\{`+regexp.QuoteMeta(name)+`:?[-+]`).MatchString(text) {
+		if !set && !handlesUnset(text, name) {
 			v.unset[name] = true
 		}
 		return v.hide(name, value), set
 	})
 	return plain, err
+}
+
+// handlesUnset reports whether text expects that the variable may be unset, as ${NAME:-default} and ${NAME+value} do.
+func handlesUnset(text, name string) bool {
+	return regexp.MustCompile(`\{` + regexp.QuoteMeta(name) + `:?[-+]`).MatchString(text)
 }
 
 func (v *variables) addHooks(h hooks) {
@@ -121,7 +126,7 @@ func (v *variables) hideCommand(line string) (any, error) {
 	if err := plain.DecodeMapstructure(line); err != nil {
 		return nil, err
 	}
-	_ = marked.DecodeMapstructure(v.marked) // Without it, all words are hidden.
+	_ = marked.DecodeMapstructure(v.marked) // If this fails, all words are hidden.
 	words := make([]any, len(plain))
 	for i, word := range plain {
 		same := slices.IndexFunc(marked, func(m string) bool { return v.hidden.Reveal(m) == word })
@@ -179,7 +184,7 @@ func (v *variables) resolve(p *types.Project) error {
 
 // revealNames returns the entries with visible names. It hides the values of those that only name a variable.
 func (v *variables) revealNames(entries types.MappingWithEquals) types.MappingWithEquals {
-	scalar := regexp.MustCompile(`^(\d{1,5}|true|false)$`) // YAML's numbers and booleans pass no hook.
+	scalar := regexp.MustCompile(`^(\d{1,5}|true|false)$`) // Hooks never see YAML's numbers and booleans.
 	out := types.MappingWithEquals{}
 	for _, key := range slices.Sorted(maps.Keys(entries)) {
 		value := entries[key]
@@ -187,7 +192,7 @@ func (v *variables) revealNames(entries types.MappingWithEquals) types.MappingWi
 		_, fromFile := v.origins[name]
 		known, set := v.values[name]
 		switch {
-		case assigns: // A variable has brought the equals sign.
+		case assigns: // The key came from a variable whose value is NAME=value.
 			if value != nil && *value != "" {
 				rest += "=" + v.hidden.Reveal(*value)
 			}
@@ -247,7 +252,8 @@ func (v *variables) readFile(f types.EnvFile, found map[string]convert.HiddenVal
 		if err := parseEnvFile(text, f.Format, values, lookup); err != nil {
 			return fmt.Errorf("%s: %w", v.files.shorten(path), err)
 		}
-		// A task file reads the file by itself, and can only name it for the values that then stay the same.
+		// A task file parses an env file on its own, without other variables. So only record this file as a value's
+		// origin if that gives the same value.
 		alone := map[string]string{}
 		_, aloneErr := shell.ParseEnvFile(text, alone, func(string) (string, bool) { return "", false })
 		for name, value := range values {
@@ -276,7 +282,9 @@ func parseEnvFile(text, format string, values map[string]string, lookup dotenv.L
 		}
 	case "raw": // This is the format of 'docker run --env-file'.
 		for line := range strings.Lines(text) {
-			name, value, set := strings.Cut(strings.TrimLeft(strings.TrimRight(line, "\r\n"), " \t"), "=")
+			line = strings.TrimRight(line, "\r\n")
+			line = strings.TrimLeft(line, " \t")
+			name, value, set := strings.Cut(line, "=")
 			if !set {
 				value, set = lookup(name)
 			}

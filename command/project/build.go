@@ -62,17 +62,20 @@ func (b *Build) Close() { _ = os.RemoveAll(b.temp) }
 // copyInstructions copies the Dockerfile and the ignore files. Docker would follow links there, so they become regular
 // files. As in BuildKit, the Dockerfile's own ignore file replaces that of the context.
 func (b *Build) copyInstructions(dir, dockerfile string) error {
-	if err := errors.Join(os.MkdirAll(b.Context, 0o700), os.Mkdir(filepath.Dir(b.Dockerfile), 0o700)); err != nil {
+	contextErr := os.MkdirAll(b.Context, 0o700)
+	dockerfileErr := os.Mkdir(filepath.Dir(b.Dockerfile), 0o700)
+	if err := errors.Join(contextErr, dockerfileErr); err != nil {
 		return err
 	}
 	if _, err := b.copyText(dockerfile, b.Dockerfile); err != nil {
 		return err
 	}
 	var patterns []string
-	for _, file := range []struct{ from, to string }{
+	ignoreFiles := []struct{ from, to string }{
 		{filepath.Join(dir, ignoreFile), filepath.Join(b.Context, ignoreFile)},
 		{dockerfile + ignoreFile, b.Dockerfile + ignoreFile},
-	} {
+	}
+	for _, file := range ignoreFiles {
 		text, err := b.copyText(file.from, file.to)
 		if err == nil {
 			patterns, err = ignorefile.ReadAll(bytes.NewReader(text))
@@ -108,11 +111,11 @@ func (b *Build) copyContext(ctx context.Context, dir string) error {
 		if name == "." || ctx.Err() != nil {
 			return errors.Join(err, ctx.Err())
 		}
-		ignored, invalid := b.ignored.MatchesOrParentMatches(name)
+		ignored, patternErr := b.ignored.MatchesOrParentMatches(name)
 		readableDir := err == nil && entry.IsDir()
 		switch {
-		case invalid != nil:
-			return fmt.Errorf("invalid %s: %w", ignoreFile, invalid)
+		case patternErr != nil:
+			return fmt.Errorf("invalid %s: %w", ignoreFile, patternErr)
 		case name == ignoreFile, entry.Name() == filepath.Base(b.temp): // The context may contain the copy.
 			return skip(entry)
 		case ignored && (!readableDir || !b.hasExceptionBelow(name)):

@@ -37,7 +37,7 @@ func (r *Root) walk(ctx context.Context, source string, covered map[string]bool,
 			return nil
 		case err != nil || ctx.Err() != nil:
 			return cmp.Or(err, ctx.Err())
-		case info.Mode().Type()&^(fs.ModeDir|fs.ModeSymlink) == 0:
+		case info.Mode().Type()&^(fs.ModeDir|fs.ModeSymlink) == 0: // a regular file, a directory or a link
 			return visit(file, name, info)
 		case name == ".":
 			return errors.New("it is not a regular file or a directory")
@@ -94,10 +94,12 @@ type mountPacker struct {
 }
 
 func (p *mountPacker) add(file, name string, info fs.FileInfo) error {
-	// Who owns a file and may write to it differs between checkouts. It only matters if not everybody can read it.
+	// Owners and write permissions differ between checkouts, and would change the image's digest. So only the owner may
+	// write, and the owner is only recorded if not everybody can read the file.
+	const othersRead, ownerExecute = 0o004, 0o100
 	mode, uid, gid := permissions(info)
 	h := &tar.Header{Typeflag: tar.TypeReg, Name: path.Join(ociarchive.ArtifactEntry, name), Mode: int64(mode & 0o755)}
-	if mode&0o004 == 0 {
+	if mode&othersRead == 0 {
 		h.Uid, h.Gid = uid, gid
 	}
 	switch {
@@ -118,7 +120,7 @@ func (p *mountPacker) add(file, name string, info fs.FileInfo) error {
 	case err != nil:
 		return err
 	case secret != nil:
-		if mode&0o104 != 0o004 {
+		if mode&othersRead == 0 || mode&ownerExecute != 0 {
 			secret.Mode = fmt.Sprintf("%04o", h.Mode)
 			secret.Owner = fmt.Sprintf("%d:%d", h.Uid, h.Gid)
 		}

@@ -39,13 +39,14 @@ func New(dir string, allowed []string) *Root {
 
 // redirects reports whether the way to an existing path has a link that the project controls.
 func (r *Root) redirects(path string) bool {
-	for end := 1; end <= len(path); end++ { // filepath.Dir would drop "link/..".
+	// Check each prefix of the path. filepath.Dir can't provide the prefixes, because it would drop "link/..".
+	for end := 1; end <= len(path); end++ {
 		if end < len(path) && !os.IsPathSeparator(path[end]) {
 			continue
 		}
-		target, notLink := os.Readlink(path[:end])
-		if notLink != nil {
-			continue
+		target, err := os.Readlink(path[:end])
+		if err != nil {
+			continue // not a link
 		}
 		parent, name := filepath.Split(path[:end])
 		dir, err := RealPath(parent + ".")
@@ -108,8 +109,8 @@ type Refusal struct {
 func (e *Refusal) Error() string { return e.reason }
 func (e *Refusal) Unwrap() error { return e.cause }
 
-// Resolve follows the links in path. It returns a *Refusal if the project may not read the result. A preview's own env
-// file stands in for a .env that the preview lacks.
+// Resolve follows the links in path. It returns a *Refusal if the project may not read the result. If a preview can't
+// read a .env, Resolve returns the preview's own env file instead.
 func (r *Root) Resolve(path string) (string, error) {
 	target, err := r.confine(path)
 	if err == nil {
@@ -154,7 +155,7 @@ func (r *Root) UserAllows(target string) bool {
 	})
 }
 
-// whyPrivate returns a reason if the way from dir to path enters a place that holds credentials. What leads to dir
+// whyPrivate returns a reason if the way from dir to path enters a place that holds credentials. The path to dir
 // itself doesn't count, because a project may be kept in a place such as ~/.cache.
 func (r *Root) whyPrivate(dir, path string) string {
 	for ; path != filepath.Dir(path); path = filepath.Dir(path) {
@@ -203,9 +204,9 @@ func (r *Root) open(path string, flag int) (*os.File, error) {
 // may be anywhere. A project may have made any part of it a link.
 func CheckNamed(path string, allowed ...string) error {
 	r := New(".", allowed)
-	target, missing := RealPath(path) // The links to pipes in /dev/fd have no target.
+	target, targetErr := RealPath(path) // The links to pipes in /dev/fd have no target.
 	typed, err := filepath.Abs(path)
-	if missing != nil || err != nil {
+	if targetErr != nil || err != nil {
 		return err
 	}
 	if r.UserAllows(target) || r.whyPrivate(r.dir, typed) != "" {

@@ -38,7 +38,8 @@ type secretFiles struct {
 
 // addIfSecret adds a regular file if it is an env file or has a private key. It returns nil for other files.
 func (s *secretFiles) addIfSecret(file, name string, info fs.FileInfo) (*api.SecretFile, error) {
-	if secret, err := isSecret(file, info.Size()); !secret && !slices.Contains(s.marked, file) {
+	secret, err := isSecret(file, info.Size())
+	if !secret && !slices.Contains(s.marked, file) {
 		return nil, err
 	}
 	s.size += info.Size()

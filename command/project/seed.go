@@ -29,7 +29,7 @@ type Seed struct {
 	size    int64
 }
 
-// maxCompared is the size of the largest file that is read in a source that is too large to copy.
+// maxCompared applies to a source that is too large to copy. Its files only get a checksum up to this size.
 const maxCompared = 1 << 20
 
 // CheckSize returns a *TooLarge if the seed can only be listed.
@@ -43,7 +43,8 @@ func (s *Seed) CheckSize() error {
 // ReadSeed lists a directory or a file, which may be missing. The checksums can be compared with those in base. The
 // error is a *Refusal or a *TooLarge, or comes from the file system.
 func (r *Root) ReadSeed(ctx context.Context, source string, base seed.Listing) (*Seed, error) {
-	// Without a directory to take after, the volume is open to every user, like any other new one.
+	// If the source is a directory, it replaces this entry. Otherwise, every user may write to the volume, as with any
+	// other new volume.
 	s := &Seed{Listing: seed.Listing{Entries: map[string]seed.Entry{".": {Kind: seed.Dir, Mode: 0o777}}}}
 	source, err := r.Resolve(source)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -80,9 +81,10 @@ func (r *Root) ReadSeed(ctx context.Context, source string, base seed.Listing) (
 	return s, err
 }
 
-// origin tells checkouts apart, even a new clone in the place of an old one: Git writes its description only once.
+// origin returns an ID for this checkout of the source. A new clone at the same path gets another ID, because Git
+// writes .git/description only when it creates a repository.
 func (r *Root) origin(source string) string {
-	host, _ := os.Hostname() // The rest is usually enough.
+	host, _ := os.Hostname() // If this fails, the path and the time are usually enough.
 	var cloned int64
 	if info, err := os.Stat(filepath.Join(r.dir, ".git", "description")); err == nil {
 		cloned = info.ModTime().UnixNano()
@@ -154,10 +156,13 @@ func (s *Seed) Pack(ctx context.Context, use api.SeedUse) (*ociarchive.Archive, 
 func (s *Seed) writeContent(w io.Writer) error {
 	archive := tar.NewWriter(w)
 	for _, name := range s.Names() {
-		e, file, sum := s.Entries[name], filepath.Join(s.Dir, name), sha256.New()
-		if e.Kind != seed.File || e.Salt != "" {
+		e := s.Entries[name]
+		secret := e.Salt != ""
+		if e.Kind != seed.File || secret {
 			continue
 		}
+		file := filepath.Join(s.Dir, name)
+		sum := sha256.New()
 		h := &tar.Header{Typeflag: tar.TypeReg, Name: name, Size: e.Size}
 		if err := ociarchive.WriteFile(archive, h, file, sum); err != nil {
 			return err

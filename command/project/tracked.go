@@ -69,13 +69,13 @@ func (r *Root) checkTracked(target string) error {
 		return nil
 	}
 	// The user can allow an untracked path, such as a build's output. The path must itself be untracked and inside the
-// repository, so allowing ".." doesn't count. Its parent directories are allowed too, but not their other files.
-	names := func(allowed string) bool {
+	// repository, so allowing ".." doesn't count. Its parent directories are allowed too, but not their other files.
+	admitsTarget := func(allowed string) bool {
 		overlapsTarget := contains(allowed, target) || contains(target, allowed)
 		untracked := !t.paths[allowed] && contains(t.dir, allowed)
 		return overlapsTarget && untracked
 	}
-	if slices.ContainsFunc(r.allowed, names) {
+	if slices.ContainsFunc(r.allowed, admitsTarget) {
 		return nil
 	}
 	if !t.listed {

@@ -70,9 +70,9 @@ func ChildJobs(s *cli.Session, f cli.Format, b *cli.Block, status *api.JobStatus
 	}
 	Jobs(s, f, jobs)
 	if more := l.Total() - len(shown); more > 0 {
-		s.Print("\n" +
-			s.Style.Paint(cli.Faint, fmt.Sprintf("%d older runs not shown. To see all, run 'cube task runs %s'", more,
-				s.HintName(status.Job.Name))) + "\n")
+		name := s.HintName(status.Job.Name)
+		note := fmt.Sprintf("%d older runs not shown. To see all, run 'cube task runs %s'", more, name)
+		s.Print("\n" + s.Style.Paint(cli.Faint, note) + "\n")
 	}
 }
 

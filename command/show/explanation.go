@@ -16,7 +16,8 @@ func Explanations(explanations []api.Explanation) []string {
 
 // ExplanationLine is like Explanations, but joins the lines into one.
 func ExplanationLine(explanations []api.Explanation) string {
-	return strings.Join(strings.Fields(strings.Join(Explanations(explanations), " ")), " ")
+	text := strings.Join(Explanations(explanations), " ")
+	return strings.Join(strings.Fields(text), " ")
 }
 
 // ExplanationsAt is like Explanations, but shows times relative to now.

@@ -32,7 +32,8 @@ func AddAddresses(b *cli.Block, status *api.JobStatus) {
 	addPublishedPorts(b, status)
 	for _, v := range status.Routes {
 		note := cmp.Or(v.Problem, httpsNote(v.Certificate))
-		if text := cmp.Or(v.URL, v.Name); note == "" {
+		text := cmp.Or(v.URL, v.Name)
+		if note == "" {
 			b.Add("URL", "%s", text)
 		} else {
 			b.Add("URL", "%s (%s)", text, note)

@@ -41,12 +41,17 @@ func RunningOf(j *api.JobSummary) string {
 func ArrayProgress(j *api.JobSummary) string {
 	c := &j.Counts
 	text := fmt.Sprintf("%d of %d complete", c.Complete, j.Desired)
-	words := []string{"running", "starting", "queued", "failed", "lost", "unknown"}
-	for i, n := range []int{c.Running, c.Pending + c.Preparing, c.Queued, c.Failed, c.Lost, c.Unknown} {
+	add := func(n int, state string) {
 		if n > 0 {
-			text += fmt.Sprintf(", %d %s", n, words[i])
+			text += fmt.Sprintf(", %d %s", n, state)
 		}
 	}
+	add(c.Running, "running")
+	add(c.Pending+c.Preparing, "starting")
+	add(c.Queued, "queued")
+	add(c.Failed, "failed")
+	add(c.Lost, "lost")
+	add(c.Unknown, "unknown")
 	return text
 }
 

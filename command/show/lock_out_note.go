@@ -8,7 +8,7 @@ import (
 	"cube/command/cli"
 )
 
-// LockOutNote names the namespaces in which a role that was just given can only look.
+// LockOutNote prints the namespaces in which a newly granted role can only read, because they have host access.
 func LockOutNote(ctx context.Context, s *cli.Session, c api.Cluster, role api.AccessRole, namespace string) {
 	p := api.Permissions{Grants: []api.Grant{{Role: role, Namespace: namespace}}}
 	if !p.LosesToHostAccess(namespace) {

@@ -78,7 +78,8 @@ func HTTPSProblems(f cli.Format, v *api.RouteView) (problems []string) {
 	for _, e := range v.Edges {
 		if e.Denied && e.Status != api.EdgeDown {
 			name := e.Name
-			if api.CheckName(strings.ReplaceAll(strings.ToLower(name), ".", "")) != nil {
+			withoutDots := strings.ReplaceAll(strings.ToLower(name), ".", "")
+			if api.CheckName(withoutDots) != nil {
 				name = "NODE" // Nodes choose their own names, so the name may not be safe to paste into a shell.
 			}
 			problems = append(problems, fmt.Sprintf(

@@ -13,7 +13,8 @@ import (
 // NodeVolumes lists the node's volumes and shared directories.
 func NodeVolumes(s *cli.Session, f cli.Format, n *api.NodeView) {
 	t := cli.NewTable("Name", "Access", "Used By", "Path")
-	t.NoTruncate, t.Optional = []string{"Name"}, []string{"Path"}
+	t.NoTruncate = []string{"Name"}
+	t.Optional = []string{"Path"}
 	for i := range n.Volumes {
 		v := &n.Volumes[i]
 		t.Add(v.Name, accessInUse(v, n.VolumeUse[v.Name]), n.VolumeUse[v.Name].String(), v.Path)
@@ -145,7 +146,8 @@ func UsedBy(v *api.VolumeView) string {
 	case v.Move != nil:
 		return "move to " + v.Move.ToName
 	case len(names) == 0 && len(v.Bindings) > 0:
-		if !slices.ContainsFunc(v.Bindings, func(b api.VolumeBinding) bool { return !b.Use.Unused }) {
+		stillUsed := slices.ContainsFunc(v.Bindings, func(b api.VolumeBinding) bool { return !b.Use.Unused })
+		if !stillUsed {
 			return "nobody (kept for " + BoundTo(v) + ")"
 		}
 		return BoundTo(v) + " (not running)"

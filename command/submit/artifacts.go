@@ -24,7 +24,8 @@ func (p *Project) packArtifacts(ctx context.Context, jobs []*api.Job) (images bu
 		b, done := packed[key]
 		if !done {
 			image := builtImage{namespace: j.RootNamespace(), task: t.Name, artifact: a.Name}
-			if root := files.repository(j.Source.FileName); a.KeepsModes() {
+			root := files.repository(j.Source.FileName)
+			if a.KeepsModes() {
 				image.archive, b.SecretFiles, err = root.PackMount(ctx, source, inner)
 			} else {
 				image.archive, err = root.PackArtifact(ctx, source, func(name string) {
@@ -56,7 +57,8 @@ func mountsInside(outer api.Artifact, j *api.Job, t *api.Task, built []api.Built
 		}
 	}
 	isFile := func(source, name string) bool {
-		info, err := os.Stat(filepath.Join(resolvePath(filepath.Dir(j.Source.FileName), source), name))
+		local := resolvePath(filepath.Dir(j.Source.FileName), source)
+		info, err := os.Stat(filepath.Join(local, name))
 		return err == nil && !info.IsDir()
 	}
 	for _, a := range t.Artifacts {
@@ -92,7 +94,8 @@ func eachLocalArtifact(files *Files, jobs []*api.Job, sub *api.Submission,
 	for _, j := range jobs {
 		for _, t := range j.Tasks {
 			for _, a := range t.Artifacts {
-				if promoted := sub.From != "" && !a.KeepsModes(); promoted || !a.IsLocal() {
+				promoted := sub.From != "" && !a.KeepsModes()
+				if promoted || !a.IsLocal() {
 					continue
 				}
 				source, err := findArtifact(files, j.Source.FileName, a)

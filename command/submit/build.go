@@ -133,7 +133,8 @@ func buildImage(ctx context.Context, s *cli.Session, files *Files, j *api.Job, b
 	options := buildOptions(b, dir, dockerfile)
 	// The tag keeps the image in Docker's build cache. It is derived from the build options, so that concurrent builds
 	// of different projects or branches don't export each other's images.
-	tag := fmt.Sprintf("cube-build/%s:%.6x", b.Task, sha256.Sum256(fmt.Appendf(nil, "%s %q", j.Name, options)))
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s %q", j.Name, options))
+	tag := fmt.Sprintf("cube-build/%s:%.6x", b.Task, sum)
 	args := []string{"build", "--tag=" + tag}
 	if b.Pull {
 		args = append(args, "--pull")
@@ -142,7 +143,7 @@ func buildImage(ctx context.Context, s *cli.Session, files *Files, j *api.Job, b
 		args = append(args, "--no-cache")
 	}
 	if s.Getenv("BUILDX_BUILDER") != "" {
-		// Such a builder may keep the result to itself, and the tag would still refer to an earlier build.
+		// A custom builder may not load the image into the engine. The tag would then refer to an earlier build.
 		args = append(args, "--load")
 	}
 	secrets, env, err := buildSecrets(ctx, s, files, j, b)

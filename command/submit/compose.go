@@ -43,7 +43,8 @@ func isComposeDirectory(dir string) bool {
 	if compose.Find(dir) != "" {
 		return true
 	}
-	env, _ := new(Files).reader(filepath.Join(dir, DefaultFile))(filepath.Join(dir, ".env"))
+	read := new(Files).reader(filepath.Join(dir, DefaultFile))
+	env, _ := read(filepath.Join(dir, ".env"))
 	return compose.NamesFiles(env)
 }
 
@@ -83,7 +84,7 @@ func (v *Inputs) composeOptions(s *cli.Session, file Source) (compose.Options, e
 	return o, nil
 }
 
-// loadCompose reads a Compose project, and says what may surprise.
+// loadCompose reads a Compose project, and prints notes about its profiles and variables.
 func (v *Inputs) loadCompose(ctx context.Context, s *cli.Session, file Source) (*compose.Project, error) {
 	o, err := v.composeOptions(s, file)
 	if err != nil {
@@ -177,7 +178,8 @@ func (c *composeInput) checkJobs(ctx context.Context, s *cli.Session, cluster ap
 	})
 }
 
-// noteUnset names the entries of an environment that have no value. Compose also removes those from the image's.
+// noteUnset lists the services' environment variables that have no value. Compose removes such a variable even if the
+// image sets it, but Cube keeps the image's value.
 func (c *composeInput) noteUnset(s *cli.Session) {
 	unset := map[string]bool{}
 	for _, service := range c.project.Services {
@@ -259,7 +261,7 @@ func (c *composeInput) checkData(ctx context.Context, s *cli.Session, cluster ap
 		return err
 	}
 	starts := c.current == nil || c.current.Stopped
-	if starts && runsUnderCompose(ctx, s, c.project.Name) { // No refusal: it may be a developer's own copy.
+	if starts && runsUnderCompose(ctx, s, c.project.Name) { // Only warn, because it may be a development copy.
 		fmt.Fprintf(s.Stderr, "Warning: Compose still runs this project on this computer, so it would run twice. To stop that copy, run 'docker compose -p %s stop'\n", c.project.Name)
 	}
 	return nil

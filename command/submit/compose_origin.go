@@ -54,7 +54,8 @@ func (o origin) name() string {
 
 // top returns the top of the repository, or else the directory itself.
 func (o origin) top() string {
-	return filepath.Join(o.dir, strings.Repeat("../", strings.Count(o.within, "/")))
+	depth := strings.Count(o.within, "/") // Git ends each directory with a slash.
+	return filepath.Join(o.dir, strings.Repeat("../", depth))
 }
 
 // locate returns where a name such as api.Job.File would be on this computer, or "" if it is in another repository.
@@ -121,7 +122,8 @@ func (c *composeInput) checkOrigin(s *cli.Session, name string, current *api.Job
 }
 
 // checkRenamed refuses a new job that would start empty, although the project has data under its earlier name. The
-// servers notice that if the origin is the same. Only this computer knows that a directory is gone.
+// servers detect a rename if the origin is the same. This check covers a renamed directory, because only this computer
+// can see that the old one is gone.
 func (c *composeInput) checkRenamed(s *cli.Session, name string, other *api.Job, volumes []*api.VolumeView) error {
 	project := convert.ProjectOf(other)
 	c.projects[other.Name] = project
@@ -169,12 +171,12 @@ func diskMounts(j *api.Job) (mounts []diskMount) {
 	for _, t := range j.Tasks {
 		for _, r := range t.Volumes {
 			if r.Seed != nil {
-				mounts = append(mounts, diskMount{r.Seed.Source, true, !r.Reads()})
+				mounts = append(mounts, diskMount{source: r.Seed.Source, copied: true, writes: !r.Reads()})
 			}
 		}
 		for _, a := range t.Artifacts {
 			if a.IsLocal() && a.KeepsModes() {
-				mounts = append(mounts, diskMount{a.Source, true, false})
+				mounts = append(mounts, diskMount{source: a.Source, copied: true})
 			}
 		}
 		entries, _ := api.OptionStrings(t.Config["host_paths"])
@@ -182,8 +184,8 @@ func diskMounts(j *api.Job) (mounts []diskMount) {
 			source, _, _ := strings.Cut(entry, ":")
 			same := func(p api.HostPath) bool { return p.Source == source }
 			written := slices.ContainsFunc(t.WrittenHostPaths(), same)
-			if source != "/" { // Only monitors mount that.
-				mounts = append(mounts, diskMount{source, false, written})
+			if source != "/" { // Only monitoring tools mount the whole host.
+				mounts = append(mounts, diskMount{source: source, writes: written})
 			}
 		}
 	}
@@ -198,7 +200,8 @@ func (m diskMount) pathFrom(dir string) string {
 	return m.source
 }
 
-// checkSharedFiles refuses a mount whose files another project has too, if one of them writes and one has a copy.
+// checkSharedFiles refuses a mount whose files another project has too, if either project writes to the files and
+// either project only gets a copy of them.
 func (c *composeInput) checkSharedFiles(ctx context.Context, s *cli.Session, name string, added []diskMount,
 	other *api.Job) error {
 	consent := name + "/split"

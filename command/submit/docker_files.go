@@ -100,7 +100,8 @@ func walkArchive(r io.Reader, visit entryVisitor) error {
 		_, rest, _ := strings.Cut(name, "/")
 		return path.Clean(rest)
 	}
-	for archive := tar.NewReader(r); ; {
+	archive := tar.NewReader(r)
+	for {
 		h, err := archive.Next()
 		if err == io.EOF {
 			_, err = io.Copy(io.Discard, r)

@@ -102,9 +102,8 @@ func extendIgnoreFiles(ctx context.Context, s *cli.Session, jobs []*api.Job) err
 				if err := d.add(lines); err != nil {
 					return cli.Failed(cli.PlainPathError(err), "adding %s to %q", strings.Join(lines, ", "), d.path)
 				}
-				fmt.Fprintln(s.Stdout,
-					cli.Printable(fmt.Sprintf("Added to %s, to keep them out of the image: %s", d.path,
-						strings.Join(lines, " "))))
+				message := fmt.Sprintf("Added to %s, to keep them out of the image: %s", d.path, strings.Join(lines, " "))
+				fmt.Fprintln(s.Stdout, cli.Printable(message))
 			}
 		}
 	}
@@ -124,10 +123,12 @@ func (d dockerignore) missingLines(ctx context.Context, s *cli.Session, paths []
 	}
 	paths = append(paths, filepath.Join(d.context, dotEnv))
 	text, _ := readProjectFile(d.root, d.dockerfile, api.MaxSourceBytes)
-	if !regexp.MustCompile(`[ =/]\.git\b|git (describe|rev-parse|log)`).MatchString(text) {
+	needsGit := regexp.MustCompile(`[ =/]\.git\b|git (describe|rev-parse|log)`).MatchString(text)
+	if !needsGit {
 		paths = append(paths, filepath.Join(d.context, ".git"))
 	}
-	if regexp.MustCompile(`(?im)^(COPY|ADD)\b.*[ /]\.env `).MatchString(text) {
+	copiesDotEnv := regexp.MustCompile(`(?im)^(COPY|ADD)\b.*[ /]\.env `).MatchString(text)
+	if copiesDotEnv {
 		fmt.Fprintf(s.Stderr, "Warning: remove the line that copies .env from %s. The task gets the values as environment variables\n", cli.Printable(d.dockerfile))
 	}
 	return append(lines, d.admitted(paths...)...)

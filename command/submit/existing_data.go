@@ -61,7 +61,7 @@ type existingData struct {
 	s       *cli.Session
 	project dockerProject
 	job     *api.Job
-	// What the cluster doesn't know yet, and the user has not agreed to start empty.
+	// The volume sources and tasks that are new to the cluster, without those that -accept-loss lets start empty.
 	newSources, newTasks map[string]bool
 	idle                 []idleImport
 
@@ -147,7 +147,8 @@ func importedAt(v *api.VolumeView, moves []*api.VolumeMove) time.Time {
 	if v.Restore == "" && v.Made.By == "Cube" {
 		return time.Time{}
 	}
-	return v.Made.At // The servers only keep the latest moves.
+	// The servers only keep the latest moves, so the import's move may be gone. Use the time of creation instead.
+	return v.Made.At
 }
 
 // idleImport is an imported volume that is not in use. Compose may have kept writing to the original.
@@ -160,7 +161,8 @@ type idleImport struct {
 // checkOriginalUnchanged refuses to start on an import whose original has changed since.
 func (d *existingData) checkOriginalUnchanged(ctx context.Context, i idleImport) error {
 	from := d.project.volumes[i.Label.Source]
-	if seed := d.job.SeedOf(i.Label.Source).Source; seed != "" && !i.ran { // Later changes count as edits.
+	if seed := d.job.SeedOf(i.Label.Source).Source; seed != "" && !i.ran {
+		// Once the job has run, seedPacker treats changes to the seed's source as edits.
 		from = physicalPath(resolvePath(filepath.Dir(d.job.Source.FileName), seed))
 	}
 	if from == "" {
@@ -253,8 +255,9 @@ func (d *existingData) checkAnonymous(ctx context.Context, c *localContainer, m 
 		return nil
 	}
 	// Empty files and the image's own files don't count as data. If the image can't be read, all other files count.
-	original := map[string][2]int64{}
-	version := func(h *tar.Header) [2]int64 { return [2]int64{h.Size, h.ModTime.Unix()} }
+	type fileVersion struct{ size, modified int64 }
+	original := map[string]fileVersion{}
+	version := func(h *tar.Header) fileVersion { return fileVersion{h.Size, h.ModTime.Unix()} }
 	_ = walkDockerImage(ctx, d.s, c.Image, m.Destination, func(h *tar.Header, _ io.Reader) error {
 		original[h.Name] = version(h)
 		return nil

@@ -79,7 +79,8 @@ func (p *Files) startAt(ctx context.Context, s *cli.Session, file Source) {
 	}
 }
 
-// checkPreviews refuses a job that makes itself a preview, after its files were read as production's.
+// checkPreviews refuses a job whose file puts it in a preview's namespace. The project has then already been read
+// without the limit to the files that Git tracks.
 func (p *Files) checkPreviews(jobs []*api.Job) error {
 	for _, j := range jobs {
 		if j.IsPreview() && p.tracked == nil {
@@ -89,7 +90,7 @@ func (p *Files) checkPreviews(jobs []*api.Job) error {
 	return nil
 }
 
-// noteLeftOut names the files that a preview has had to do without, once each.
+// noteLeftOut prints the untracked files that a preview didn't get. It prints each file only once.
 func (p *Files) noteLeftOut(s *cli.Session) {
 	if p.tracked == nil {
 		return

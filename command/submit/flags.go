@@ -94,12 +94,13 @@ func PreviewNamespace(parent, branch string) (string, error) {
 	if cmp.Or(parent, api.DefaultNamespace) == api.DefaultNamespace || api.IsPreview(parent) {
 		return "", errors.New("-preview needs a namespace that allows previews, as in -namespace review")
 	}
-	name := strings.Join(strings.FieldsFunc(strings.ToLower(branch), func(r rune) bool {
-		return (r < 'a' || r > 'z') && (r < '0' || r > '9')
-	}), "-")
+	isSeparator := func(r rune) bool { return (r < 'a' || r > 'z') && (r < '0' || r > '9') }
+	words := strings.FieldsFunc(strings.ToLower(branch), isSeparator)
+	name := strings.Join(words, "-")
 	looksHashed := regexp.MustCompile(`-[0-9a-f]{12}$`).MatchString(name)
 	if name != branch || len(name) > maxName || looksHashed { // Two branches must never share a database.
-		name = fmt.Sprintf("%.*s-%.6x", maxName-13, cmp.Or(name, "branch"), sha256.Sum256([]byte(branch)))
+		const suffixLength = 13 // a hyphen and 12 hexadecimal digits
+		name = fmt.Sprintf("%.*s-%.6x", maxName-suffixLength, cmp.Or(name, "branch"), sha256.Sum256([]byte(branch)))
 	}
 	namespace := api.PreviewNamespace(parent, name)
 	return namespace, api.CheckNamespace(namespace)

@@ -36,7 +36,8 @@ func currentCommit(ctx context.Context, s *cli.Session, taskFile string) *api.Co
 	}
 	out, _ := runGit(ctx, s, dir, "log", "-1", "--no-show-signature", "--format=%H %s")
 	hash, subject, _ := strings.Cut(out, " ")
-	subject = strings.Join(strings.FieldsFunc(strings.ToValidUTF8(subject, "?"), unicode.IsControl), " ")
+	subject = strings.ToValidUTF8(subject, "?")
+	subject = strings.Join(strings.FieldsFunc(subject, unicode.IsControl), " ")
 	c := &api.Commit{Hash: hash, Subject: brief.Text(subject, api.MaxCommitSubject)}
 	if c.Check() != nil {
 		return nil
@@ -46,7 +47,8 @@ func currentCommit(ctx context.Context, s *cli.Session, taskFile string) *api.Co
 }
 
 // isCommitted reports whether a repository is known to have no changes. Untracked files count, because a build copies
-// them. Filters are programs, so it turns them off, and stays out of submodules, which have their own.
+// them. It turns off Git's filters, because they run programs. It doesn't look for changes inside submodules, because
+// those have their own filters.
 func isCommitted(ctx context.Context, s *cli.Session, dir string) bool {
 	keys, err := runGit(ctx, s, dir, "config", "--list", "--name-only", "-z")
 	if err != nil {

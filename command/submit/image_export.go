@@ -186,8 +186,8 @@ func inspectImage(ctx context.Context, s *cli.Session, name string) (image local
 		return image, err
 	}
 	// The exit code is the same for all errors. The second message is Podman's.
-	if text := strings.ToLower(err.Error()); strings.Contains(text, "no such image") ||
-		strings.Contains(text, "image not known") {
+	text := strings.ToLower(err.Error())
+	if strings.Contains(text, "no such image") || strings.Contains(text, "image not known") {
 		err = errors.New("the local Docker engine has no such image: build or pull it first, or check 'docker images'")
 	}
 	return image, err

@@ -46,7 +46,8 @@ type imageUpload struct {
 func uploadImage(ctx context.Context, s *cli.Session, cluster api.Cluster, push api.ImagePush,
 	archive *ociarchive.Archive, quiet bool) (*api.Image, error) {
 	u := &imageUpload{s: s, cluster: cluster, push: push, archive: archive, progressAt: s.Now(), reportedAt: s.Now()}
-	for warned := ""; ; {
+	warned := ""
+	for {
 		image, err := u.attempt(ctx)
 		if err == nil && !quiet {
 			s.LogStep(false, "sent %s of %s", api.FormatBytes(u.sent), api.FormatBytes(push.Size()))

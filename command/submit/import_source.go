@@ -73,7 +73,8 @@ func openDirectory(ctx context.Context, s *cli.Session, name string) (*ImportSou
 	err := source.Walk(ctx, func(*tar.Header, io.Reader) error { return nil })
 	if errors.Is(err, fs.ErrPermission) && engineIsLocal(ctx, s) { // A container has created the files.
 		source.Walk = func(ctx context.Context, visit entryVisitor) error {
-			return walkDockerMount(ctx, s, `type=bind,"source=`+strings.ReplaceAll(dir, `"`, `""`)+`"`, visit)
+			escaped := strings.ReplaceAll(dir, `"`, `""`) // Docker parses --mount as CSV.
+			return walkDockerMount(ctx, s, `type=bind,"source=`+escaped+`"`, visit)
 		}
 		return source, nil
 	}
@@ -109,9 +110,10 @@ func walkDirectory(ctx context.Context, dir string, visit entryVisitor) error {
 		if h.Typeflag != tar.TypeReg {
 			return visit(h, nil)
 		}
-		if inode, linked := sharedInode(info); linked && firstNames[inode] != "" {
-			return visit(&tar.Header{Typeflag: tar.TypeLink, Name: name, Linkname: firstNames[inode]}, nil)
-		} else if linked {
+		if inode, linked := sharedInode(info); linked {
+			if first := firstNames[inode]; first != "" {
+				return visit(&tar.Header{Typeflag: tar.TypeLink, Name: name, Linkname: first}, nil)
+			}
 			firstNames[inode] = name
 		}
 		return visitFile(root, h, visit)

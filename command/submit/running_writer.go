@@ -61,7 +61,8 @@ func localContainers(ctx context.Context, s *cli.Session, flags ...string) (foun
 	ctx, cancel := context.WithTimeout(ctx, engineQueryTimeout)
 	defer cancel()
 	out, err := runDocker(ctx, s, append([]string{"container", "inspect"}, ids...)...)
-	if err != nil && !strings.Contains(strings.ToLower(err.Error()), "no such") { // The others are still printed.
+	// A container may have been removed in the meantime. Docker then fails, but still prints the other containers.
+	if err != nil && !strings.Contains(strings.ToLower(err.Error()), "no such") {
 		return nil, err
 	}
 	err = json.Unmarshal(out, &found)
@@ -103,7 +104,8 @@ func (c *localContainer) stopCommand() string {
 	return "docker stop " + c.name()
 }
 
-// overlaps reports whether the mount is the path, or is above or below it. Monitors that mount / don't count.
+// overlaps reports whether the mount is the path, or is above or below it. A mount of / doesn't count, because only
+// monitoring tools use that.
 func (m localMount) overlaps(path string) bool {
 	source := m.Source
 	if rest, ok := strings.CutPrefix(source, "/host_mnt/"); ok { // Docker Desktop's view of the computer

@@ -32,8 +32,9 @@ func (p *seedPacker) waysToEdit(local *project.Seed, base seed.Listing, name str
 	if p.project.compose != nil {
 		mount = file + ":" + at + ":ro"
 	}
+	localPath := resolvePath(filepath.Dir(p.job.Source.FileName), file)
 	return fmt.Sprintf("  If only you write the file, mount it on its own wherever it is used. For %s, that is %s\n  Unless it is a database, copy it, and then go on as below: %s\n",
-		task.Name, mount, p.copyCommand(task, base, name, resolvePath(filepath.Dir(p.job.Source.FileName), file), at))
+		task.Name, mount, p.copyCommand(task, base, name, localPath, at))
 }
 
 // copyCommand returns the command that copies a local file to where a task sees it. name is its path in the volume.

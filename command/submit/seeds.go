@@ -39,7 +39,8 @@ func (p *Project) packSeeds(ctx context.Context, jobs []*api.Job, copies bool) (
 	for _, j := range jobs {
 		for _, r := range j.SeededVolumes() {
 			if source := path.Clean(r.Seed.Source); filepath.IsLocal(source) && source != "." {
-				r.Seed = &api.Seed{Source: "./" + source} // In advice, a bare name would mean a Docker volume.
+				// In a suggested command, a bare name would mean a Docker volume.
+				r.Seed = &api.Seed{Source: "./" + source}
 			}
 			packer := seedPacker{s: s, project: p, job: j, request: r, root: files.repository(j.Source.FileName),
 				copies: copies, built: api.BuiltImage{Job: j.Name, Seed: r.AsDeclared()}}
@@ -77,7 +78,8 @@ func askAboutSeeds(ctx context.Context, cluster api.Cluster, sub api.Submission)
 	return answer.Seeds, nil
 }
 
-// CheckSeedsArrived follows a deployment. A program may have changed its volume for the first time when it stopped.
+// CheckSeedsArrived checks after a deployment that the volumes got their new seeds. A volume doesn't get its seed if
+// the old version's program changed it before stopping.
 func (p *Project) CheckSeedsArrived(ctx context.Context, cluster api.Cluster) error {
 	if len(p.reseeded) == 0 {
 		return nil
@@ -115,7 +117,8 @@ func (p *seedPacker) pack(ctx context.Context) (*ociarchive.Archive, error) {
 	if err != nil {
 		return nil, err
 	}
-	current, inUse := p.status.Current, p.status.HasData || p.status.Changed
+	current := p.status.Current
+	inUse := p.status.HasData || p.status.Changed
 	if !inUse && !current.HasContent() {
 		current, base = api.Seed{}, seed.Listing{}
 	}
@@ -151,13 +154,21 @@ func (p *seedPacker) pack(ctx context.Context) (*ociarchive.Archive, error) {
 func (p *seedPacker) replace(ctx context.Context, source string, local *project.Seed,
 	base seed.Listing) (*ociarchive.Archive, error) {
 	edits, missing := local.Compare(base)
-	if !slices.ContainsFunc(edits, p.editAffectsTask) && p.built.Digest != "" {
+	affectsTask := slices.ContainsFunc(edits, p.editAffectsTask)
+	if !affectsTask && p.built.Digest != "" {
 		edits = nil
 	}
 	tooLarge := local.CheckSize()
-	outcome := decideReplace(seedFacts{status: p.status, edited: len(edits) > 0, missing: len(missing) > 0,
-		accepted: p.s.Flags.Consent.CoversVolume(p.status.Volume), hasSeed: p.built.Digest != "",
-		hasListing: base.Entries != nil, hasFiles: local.HasFiles(), tooLarge: tooLarge != nil})
+	outcome := decideReplace(seedFacts{
+		status:     p.status,
+		edited:     len(edits) > 0,
+		missing:    len(missing) > 0,
+		accepted:   p.s.Flags.Consent.CoversVolume(p.status.Volume),
+		hasSeed:    p.built.Digest != "",
+		hasListing: base.Entries != nil,
+		hasFiles:   local.HasFiles(),
+		tooLarge:   tooLarge != nil,
+	})
 
 	switch outcome {
 	case seedUnchanged:
@@ -193,9 +204,16 @@ func (p *seedPacker) skipEdits(ctx context.Context, local *project.Seed,
 		return local.Entries[name].Kind == seed.Dir || !p.editAffectsTask(name)
 	})
 	consent := api.EditConsent(p.status.Volume)
-	facts := seedFacts{status: p.status, edited: len(edits) > 0, missing: len(missing) > 0,
-		accepted: p.s.Flags.Consent.CoversVolume(consent), hasSeed: p.built.Digest != "",
-		hasListing: base.Entries != nil, hasFiles: local.HasFiles(), tooLarge: local.CheckSize() != nil}
+	facts := seedFacts{
+		status:     p.status,
+		edited:     len(edits) > 0,
+		missing:    len(missing) > 0,
+		accepted:   p.s.Flags.Consent.CoversVolume(consent),
+		hasSeed:    p.built.Digest != "",
+		hasListing: base.Entries != nil,
+		hasFiles:   local.HasFiles(),
+		tooLarge:   local.CheckSize() != nil,
+	}
 
 	switch decideSkip(facts) {
 	case skipUnchanged:
@@ -214,7 +232,8 @@ func (p *seedPacker) skipEdits(ctx context.Context, local *project.Seed,
 		p.s.LogStep(false, "the version has no copy of %s, so if volume %s is lost, it starts empty unless it has backups",
 			p.request.Seed.Source, p.built.Seed)
 	}
-	for _, name := range missing { // They must not look new on the computer that has them.
+	// Keep the missing files in the list. Otherwise, they would count as edits on the computer that has them.
+	for _, name := range missing {
 		local.Keep(base, name)
 	}
 	return p.packAs(ctx, local, api.SeedListed)
@@ -264,7 +283,8 @@ func (p *seedPacker) editAffectsTask(name string) bool {
 	if p.project.compose != nil {
 		definition = p.project.compose.project.Files
 	}
-	file := physicalPath(resolvePath(filepath.Dir(p.job.Source.FileName), path.Join(p.request.Seed.Source, name)))
+	jobDir := filepath.Dir(p.job.Source.FileName)
+	file := physicalPath(resolvePath(jobDir, path.Join(p.request.Seed.Source, name)))
 	task, _ := p.taskThatSees(name)
 	return task != nil && !slices.ContainsFunc(definition, func(f string) bool { return physicalPath(f) == file })
 }

@@ -181,7 +181,7 @@ func readLocalProject(s *cli.Session) (p localProject, _ error) {
 // deployed returns the project's jobs that the cluster has. It fails if such a job belongs to another project.
 func (p localProject) deployed(ctx context.Context, s *cli.Session, cluster api.Cluster) (jobs []*api.Job, _ error) {
 	for _, name := range p.jobs {
-		status, _ := cli.JobIfAny(ctx, cluster, name) // The command's own request will report it.
+		status, _ := cli.JobIfAny(ctx, cluster, name) // The command's own request will report an error.
 		if status == nil {
 			continue
 		}

@@ -19,12 +19,13 @@ func ForDrain(ctx context.Context, s *cli.Session, cluster api.Cluster, node *ap
 	ctx, stop := s.Interrupt(ctx)
 	defer stop()
 	m := NewMonitor(s, cluster, cli.TimeoutFlag{}, false)
-	m.screen.log(true,
-		cli.Printable(fmt.Sprintf("Node %s (%s): %s", node.Name, cli.Format{}.ID(node.ID),
-			show.DrainText(node.Drain, s.Now()))))
-	printed, offline := map[string]string{}, false
+	heading := fmt.Sprintf("Node %s (%s): %s", node.Name, cli.Format{}.ID(node.ID), show.DrainText(node.Drain, s.Now()))
+	m.screen.log(true, cli.Printable(heading))
+	printed := map[string]string{}
+	offline := false
 	advice := ""
-	for index := uint64(0); ; {
+	var index uint64
+	for {
 		status, meta, err := cluster.NodeDrain(ctx, node.ID, api.Query{Index: index, Wait: watchWait})
 		index = meta.Index // After an error the index is 0, so the next query returns immediately.
 		switch {

@@ -289,7 +289,7 @@ func unmetOutcome(summary string, reasons ...string) outcome {
 // Log prints a line that stays on the screen. If heading is true, the line starts a new section.
 func (m *Monitor) Log(heading bool, text string) { m.screen.log(heading, text) }
 
-// NewMonitorFor returns a monitor that leaves standard output to the data, if the user has asked for that.
+// NewMonitorFor is like NewMonitor. But if the flags ask for data, as -json does, the monitor prints to standard error.
 func NewMonitorFor(s *cli.Session, c api.Cluster, r *cli.ReadFlags) *Monitor {
 	m := NewMonitor(s, c, cli.TimeoutFlag{}, false)
 	if r.PrintsData() {

@@ -19,7 +19,8 @@ func ForRebalance(ctx context.Context, s *cli.Session, cluster api.Cluster, star
 	m := NewMonitor(s, cluster, cli.TimeoutFlag{}, false)
 	m.screen.log(true, cli.Printable(show.RebalanceText(started, s.Now())))
 	last, offline := "", false
-	for index := uint64(0); ; {
+	var index uint64
+	for {
 		status, meta, err := cluster.Rebalance(ctx, api.Query{Index: index, Wait: watchWait})
 		index = meta.Index // After an error the index is 0, so the next query returns immediately.
 		switch {

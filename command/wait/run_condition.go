@@ -16,7 +16,7 @@ import (
 // runCondition is met when the servers say that a job's version is ready.
 type runCondition struct {
 	name      string
-	hintName  string // see Meta.hintName
+	hintName  string // see cli.Meta.HintName
 	version   uint64
 	submitted uint64 // the Raft index of the change; 0 if unknown
 	unchanged bool   // the submission did not create a new version
@@ -121,7 +121,8 @@ func (c *runCondition) scaledTask() *api.TaskReadiness {
 		return nil
 	}
 	for _, t := range c.status.Readiness.Tasks {
-		if t.Task == cmp.Or(c.scale.Task, t.Task) && c.status.Job.Task(t.Task).Count == c.scale.Count {
+		selected := c.scale.Task == "" || c.scale.Task == t.Task
+		if selected && c.status.Job.Task(t.Task).Count == c.scale.Count {
 			return &t
 		}
 	}
@@ -225,7 +226,9 @@ func (c *runCondition) lines() []instanceLine {
 		healthy := a.Phase == api.PhaseRunning && a.Health == api.HealthHealthy
 		awaitsUpdate := a.JobVersion != c.version && healthy
 		untouched := a.CreateIndex < c.submitted && (line.done || awaitsUpdate)
-		if !untouched || !c.status.Job.AutoVolumes { // A project has many services, and most runs change one.
+		// Hide the untouched instances of a Compose project. It has many services, and most runs change only one.
+		hidden := untouched && c.status.Job.AutoVolumes
+		if !hidden {
 			out = append(out, line)
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"cube/command/show"
 )
 
-// crash is a run that failed while the command waited. The next run may look healthy only because it skips what the
-// first has left half done.
+// crash is a run that failed while the command waited. It is shown even if the next run is healthy, because that run
+// may only skip the work that the failed run left unfinished.
 type crash struct {
 	instance *api.Allocation // as it was soon after the crash
 	tail     chan string     // receives the result of show.ReadTail
@@ -71,7 +71,8 @@ func (m *runMonitor) noteCrashes(ctx context.Context, c *runCondition) {
 func (m *runMonitor) printCrashes(ctx context.Context, shown []string) {
 	for _, x := range m.crashes {
 		tail := <-x.tail
-		if ctx.Err() != nil || slices.ContainsFunc(shown, func(s string) bool { return strings.Contains(s, tail) }) {
+		alreadyShown := slices.ContainsFunc(shown, func(s string) bool { return strings.Contains(s, tail) })
+		if ctx.Err() != nil || alreadyShown {
 			continue
 		}
 		title := "Last output from " + show.FailingName(x.instance) + " before it first failed"

@@ -24,8 +24,8 @@ func (m *runMonitor) troubleshoot(ctx context.Context) {
 		noNodes = noNodes || c.readiness().NoNodes
 		retrying = retrying || c.readiness().Retrying
 		if c.status != nil {
-			failing = append(failing,
-				show.FailingInstances(api.OnePerSlot(c.status.Allocations, c.version), m.Now())...)
+			instances := api.OnePerSlot(c.status.Allocations, c.version)
+			failing = append(failing, show.FailingInstances(instances, m.Now())...)
 			failing = append(failing, c.abandoned()...)
 			failing = append(failing, show.FailedReleases(c.status, c.version)...)
 			m.Print(indented(m.refusalLines(ctx, job)))

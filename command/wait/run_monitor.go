@@ -44,7 +44,8 @@ func (m *runMonitor) run(ctx context.Context) error {
 	}
 	detached := fmt.Sprintf("Detached. To check the job, run 'cube task status %s'",
 		m.HintName(cli.SortedKeys(m.jobs)[0]))
-	return m.report(m.wait(ctx, conditions, func(job string) { m.onUpdate(ctx, job) }), detached)
+	r := m.wait(ctx, conditions, func(job string) { m.onUpdate(ctx, job) })
+	return m.report(r, detached)
 }
 
 // rereadOthers reads the other jobs again after a rollback, because it may have rolled them back too. Otherwise, the

@@ -80,9 +80,9 @@ func (t *terminalScreen) frame(lines []instanceLine, columns, rows int) []string
 	selected, available := lines, max(1, rows-4)
 	if len(lines) > available {
 		selected = make([]instanceLine, 0, available)
-		for _, want := range []bool{false, true} {
+		for _, wantDone := range []bool{false, true} {
 			for _, l := range lines {
-				if l.done == want && len(selected) < available {
+				if l.done == wantDone && len(selected) < available {
 					selected = append(selected, l)
 				}
 			}
@@ -98,8 +98,9 @@ func (t *terminalScreen) frame(lines []instanceLine, columns, rows int) []string
 }
 
 func (t *terminalScreen) align(lines []instanceLine) []string {
+	const statusColumn = 3
 	cells := make([][]string, len(lines))
-	widths := make([]int, 4)
+	widths := make([]int, 4) // The last column, the note, is not padded.
 	for i, l := range lines {
 		cells[i] = []string{cli.Printable(l.name), l.shortID(t.verbose), cli.Printable(cli.OrNone(l.node)), l.status(),
 			cli.Printable(l.note)}
@@ -115,7 +116,7 @@ func (t *terminalScreen) align(lines []instanceLine) []string {
 			if c < len(widths) {
 				pad = strings.Repeat(" ", widths[c]-ansi.StringWidth(cell)+2)
 			}
-			if c == 3 {
+			if c == statusColumn {
 				cell = t.style.Paint(phaseColor(lines[i].phase), cell)
 			}
 			line += cell + pad

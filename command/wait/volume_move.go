@@ -20,7 +20,8 @@ const cleanupWait = 5 * time.Second
 // ForVolumeMove displays progress until the outcome of the move is known or ctx is done. It updates move in place.
 func ForVolumeMove(ctx context.Context, m *Monitor, cluster api.Cluster, move *api.VolumeMove) error {
 	last, offline := "", false
-	for index := uint64(0); !move.Ended(); {
+	var index uint64
+	for !move.Ended() {
 		q := api.Query{Index: index, Wait: cleanupWait}
 		// A restored volume is only in place once the restore has ended.
 		finishingRestore := move.Backup != nil && move.Stage == api.MoveSwitched
@@ -34,8 +35,9 @@ func ForVolumeMove(ctx context.Context, m *Monitor, cluster api.Cluster, move *a
 			}
 		}
 		all, meta, err := cluster.ListVolumeMoves(ctx, q)
+		cleanupTimedOut := !working && meta.Index == index
 		switch {
-		case ctx.Err() != nil, !working && meta.Index == index:
+		case ctx.Err() != nil, cleanupTimedOut:
 			return nil
 		case err != nil && !api.IsTransient(err):
 			return err
@@ -55,14 +57,17 @@ func ForVolumeMove(ctx context.Context, m *Monitor, cluster api.Cluster, move *a
 	return nil
 }
 
-// ForReplay waits until a restored database accepts connections. That may take long, but only while it runs.
+// ForReplay waits until a restored database accepts connections. It waits without a limit while the database runs,
+// and gives up once the database has been down for a minute in total.
 func ForReplay(ctx context.Context, s *cli.Session, m *Monitor, c api.Cluster, move *api.VolumeMove) error {
-	const interval, patience = 500 * time.Millisecond, time.Minute
+	const interval = 500 * time.Millisecond
+	const maxDown = time.Minute
 	if move.Backup.Replay == "" || move.Failure != "" || !move.Ended() {
 		return nil
 	}
 	defer s.ShowWork(ctx, "waiting for PostgreSQL to start and replay its log")()
-	for down := time.Duration(0); down < patience; {
+	var down time.Duration
+	for down < maxDown {
 		volumes, _, err := c.ListVolumes(ctx, api.Query{Prefix: move.Volume.Name})
 		v, log := restoredLog(volumes, move)
 		switch {
@@ -87,7 +92,8 @@ func ForReplay(ctx context.Context, s *cli.Session, m *Monitor, c api.Cluster, m
 	return nil
 }
 
-// restoredLog returns nil unless a running job asks for continuous backups of the volume.
+// restoredLog returns the restored volume, and the status of its log backup. log is nil unless a running job asks for
+// continuous backups of the volume.
 func restoredLog(volumes []*api.VolumeView, move *api.VolumeMove) (_ *api.VolumeView, log *api.LogBackupStatus) {
 	for _, v := range volumes {
 		if v.Name == move.Volume.Name && v.NodeID == move.To {
