@@ -90,7 +90,7 @@ $ cube agent -check -config /etc/cube`,
 			if err != nil {
 				return cli.Failed(err, "starting the agent")
 			}
-			banner(s, a)
+			printBanner(s, a)
 			ctx, stop := s.Interrupt(ctx)
 			defer stop()
 			cancelStopMessage := context.AfterFunc(ctx, func() {
@@ -143,7 +143,7 @@ func runAgent(ctx context.Context, s *cli.Session, a *agent.Agent, cfg config.Co
 		if err != nil {
 			return cli.Failed(err, "restarting the agent")
 		}
-		banner(s, a)
+		printBanner(s, a)
 	}
 }
 
@@ -211,8 +211,8 @@ func stopMessage(cfg config.Config) string {
 	return "Stopping the agent"
 }
 
-// banner prints a summary of the agent's configuration before logging starts.
-func banner(s *cli.Session, a *agent.Agent) {
+// printBanner prints a summary of the agent's configuration before logging starts.
+func printBanner(s *cli.Session, a *agent.Agent) {
 	fmt.Fprintln(s.Stdout, "==> Cube agent")
 	for _, f := range a.StartupInfo() {
 		fmt.Fprintf(s.Stdout, "    %10s: %s\n", f.Key, f.Value)

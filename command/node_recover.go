@@ -68,7 +68,7 @@ func (r *machineRecovery) run(ctx context.Context, s *cli.Session, c api.Cluster
 		r.printPlan()
 	}
 	if !r.onlyPlan && r.hasWork() {
-		if err := r.ask(); err != nil {
+		if err := r.getConsent(); err != nil {
 			return err
 		}
 		ctx, stop := r.s.Interrupt(ctx)
@@ -225,8 +225,8 @@ func (r *machineRecovery) printBlocked() {
 	r.s.Print("To go on after that, run " + r.retryCommand() + "\n")
 }
 
-// ask gets the consent for all steps, from the flags or with one question.
-func (r *machineRecovery) ask() error {
+// getConsent gets the consent for all steps, from the flags or with one question.
+func (r *machineRecovery) getConsent() error {
 	consent := r.s.Flags.Consent
 	var flags []string
 	if !consent.SaysOff(r.plan.NodeID, r.plan.NodeName) {
@@ -269,7 +269,7 @@ func (r *machineRecovery) carryOut(ctx context.Context) error {
 			failures[i] = r.follow(ctx, move)
 		}
 	}
-	r.holdReleases(failures)
+	r.blockReleasesOfFailedJobs(failures)
 	// The releases come last, so that their instances follow the restored volumes.
 	releaseErrs := r.forEachStep(ctx, r.release)
 	for i, err := range releaseErrs {
@@ -281,7 +281,7 @@ func (r *machineRecovery) carryOut(ctx context.Context) error {
 	if err := r.releaseLocks(ctx); err != nil {
 		return err
 	}
-	if err := r.noteRemaining(ctx, failures); err != nil {
+	if err := r.blockRemainingSteps(ctx, failures); err != nil {
 		return err
 	}
 	if len(r.blocked()) > 0 || r.plan.Removed {
@@ -290,9 +290,9 @@ func (r *machineRecovery) carryOut(ctx context.Context) error {
 	return r.remove(ctx)
 }
 
-// holdReleases blocks the releases of each job whose restore has failed. The job could not start anyway, so it should
-// keep its other data.
-func (r *machineRecovery) holdReleases(failures []error) {
+// blockReleasesOfFailedJobs blocks the releases of each job whose restore has failed. The job could not start anyway,
+// so it should keep its other data.
+func (r *machineRecovery) blockReleasesOfFailedJobs(failures []error) {
 	for i, failure := range slices.Clone(failures) {
 		if failure == nil {
 			continue
@@ -380,9 +380,9 @@ func (r *machineRecovery) releaseLocks(ctx context.Context) error {
 	return err
 }
 
-// noteRemaining blocks the steps that a new plan still has. Getting that plan also proves that the machine hasn't
+// blockRemainingSteps blocks the steps that a new plan still has. Getting that plan also proves that the machine hasn't
 // come back.
-func (r *machineRecovery) noteRemaining(ctx context.Context, failures []error) error {
+func (r *machineRecovery) blockRemainingSteps(ctx context.Context, failures []error) error {
 	next, err := r.fetchPlan(ctx, r.plan.NodeID)
 	if api.CodeOf(err) == api.CodeNotFound {
 		return nil

@@ -88,7 +88,7 @@ func findServices(ctx context.Context, s *cli.Session, read *cli.ReadFlags, c ap
 	}
 	found = slices.DeleteFunc(found, func(v *api.ServiceView) bool { return task != "" && v.Task != task })
 	if err == nil && len(found) == 0 {
-		err = noService(arg)
+		err = serviceNotFound(arg)
 	}
 	return found, err
 }
@@ -105,7 +105,7 @@ func jobOfService(ctx context.Context, s *cli.Session, read *cli.ReadFlags, c ap
 	}
 	switch len(matches) {
 	case 0:
-		return "", cmp.Or(err, noService(name))
+		return "", cmp.Or(err, serviceNotFound(name))
 	case 1:
 		job, _ := cli.SplitName(matches[0])
 		return job, nil
@@ -113,7 +113,7 @@ func jobOfService(ctx context.Context, s *cli.Session, read *cli.ReadFlags, c ap
 	return "", fmt.Errorf("%q matches several services: %s", name, show.SomeNames(matches))
 }
 
-func noService(name string) error {
+func serviceNotFound(name string) error {
 	return fmt.Errorf("service %.80q not found. Only tasks with a port have a DNS name. See 'cube service'",
 		name)
 }

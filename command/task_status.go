@@ -154,7 +154,7 @@ func jobDetail(ctx context.Context, s *cli.Session, cluster api.Cluster, read *c
 	show.Problems(s, problems, 0)
 	show.RecentEvents(s, f, events)
 	show.LastOutputs(s, outputs, more)
-	seeAlso(s, name, len(outputs) > 0)
+	printSeeAlso(s, name, len(outputs) > 0)
 	return nil
 }
 
@@ -281,8 +281,8 @@ func latestEvents(events []*api.EventView) []*api.EventView {
 	return events[max(0, len(events)-recentEvents):]
 }
 
-// seeAlso suggests related commands for a job or task.
-func seeAlso(s *cli.Session, name string, logs bool) {
+// printSeeAlso suggests related commands for a job or task.
+func printSeeAlso(s *cli.Session, name string, logs bool) {
 	commands := []string{"explain", "timeline"}
 	if logs {
 		commands = append(commands, "logs")

@@ -132,12 +132,12 @@ func (p *Pool) rejoin(ctx context.Context, join []string) (int, []joinError) {
 	if p.role == api.RoleClient && p.isAlone() {
 		joinTargets = p.joinOneFirst
 	}
-	n, more := joinTargets(ctx, p.missing(targets))
+	n, more := joinTargets(ctx, p.unjoined(targets))
 	return n, append(failed, more...)
 }
 
-// missing returns the given addresses and those of failed servers, except for the addresses of live members.
-func (p *Pool) missing(addrs []string) []string {
+// unjoined returns the given addresses and those of failed servers, except for the addresses of live members.
+func (p *Pool) unjoined(addrs []string) []string {
 	targets := slices.Clone(addrs)
 	alive := map[string]bool{p.addr: true}
 	for _, m := range p.Members() {
@@ -169,7 +169,7 @@ func (p *Pool) joinOneFirst(ctx context.Context, targets []string) (reached int,
 	}()
 	var others []string
 	if signal.Wait(ctx, done, time.Now().Add(headStart)) {
-		others = slices.DeleteFunc(p.missing(targets), func(t string) bool { return t == first })
+		others = slices.DeleteFunc(p.unjoined(targets), func(t string) bool { return t == first })
 	}
 	n, more := p.joinAll(ctx, others)
 	<-done
@@ -224,7 +224,7 @@ func (p *Pool) joinOne(target string) error {
 	if _, err := p.list.Join([]string{target}); err != nil {
 		return err
 	}
-	if address.Of(target).IsGlobalUnicast() && slices.Contains(p.missing([]string{target}), target) {
+	if address.Of(target).IsGlobalUnicast() && slices.Contains(p.unjoined([]string{target}), target) {
 		_, err := p.askForServers(target)
 		return err
 	}

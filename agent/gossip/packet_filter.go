@@ -58,14 +58,14 @@ func newFilteredTransport(inner memberlist.NodeAwareTransport, c Config, table *
 		keys: c.Keys, budget: c.Budget, table: table, paths: paths, servers: servers}
 	g.streams, g.packets = make(chan net.Conn), make(chan *memberlist.Packet)
 	g.done.Add(2)
-	go g.forward()
+	go g.forwardStreams()
 	go g.forwardPackets()
 	return g
 }
 
-// forward wraps incoming streams. It must keep running until the underlying transport has shut down, because the
+// forwardStreams wraps incoming streams. It must keep running until the underlying transport has shut down, because the
 // shutdown blocks until all pending streams have been accepted.
-func (g *filteredTransport) forward() {
+func (g *filteredTransport) forwardStreams() {
 	defer g.done.Done()
 	for {
 		select {

@@ -30,15 +30,15 @@ func New(dir string, allowed []string) *Root {
 	r := &Root{homes: findHomes()}
 	r.dir, _ = RealPath(dir) // A missing directory contains nothing.
 	for _, path := range allowed {
-		if target, err := RealPath(path); err == nil && !r.redirects(path) {
+		if target, err := RealPath(path); err == nil && !r.hasProjectLink(path) {
 			r.allowed = append(r.allowed, target)
 		}
 	}
 	return r
 }
 
-// redirects reports whether the way to an existing path has a link that the project controls.
-func (r *Root) redirects(path string) bool {
+// hasProjectLink reports whether the way to an existing path has a link that the project controls.
+func (r *Root) hasProjectLink(path string) bool {
 	// Check each prefix of the path. filepath.Dir can't provide the prefixes, because it would drop "link/..".
 	for end := 1; end <= len(path); end++ {
 		if end < len(path) && !os.IsPathSeparator(path[end]) {
@@ -56,7 +56,7 @@ func (r *Root) redirects(path string) bool {
 		if !filepath.IsAbs(target) {
 			target = dir + string(filepath.Separator) + target
 		}
-		if r.redirects(target) { // The user's own link may lead to one of the project's.
+		if r.hasProjectLink(target) { // The user's own link may lead to one of the project's.
 			return true
 		}
 	}

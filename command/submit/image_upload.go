@@ -14,10 +14,10 @@ import (
 )
 
 const (
-	// uploadPatience is how long a push keeps retrying after it stops making progress.
-	uploadPatience = 2 * time.Minute
-	// A commit waits for the servers to copy the image, which can take much longer than uploadPatience. Commits that
-	// take at least slowCommit therefore don't count toward that timeout, up to a limit of maxSlowCommits.
+	// uploadStallTimeout is how long a push keeps retrying after it stops making progress.
+	uploadStallTimeout = 2 * time.Minute
+	// A commit waits for the servers to copy the image, which can take much longer than uploadStallTimeout. Commits
+	// that take at least slowCommit therefore don't count toward that timeout, up to a limit of maxSlowCommits.
 	slowCommit     = 10 * time.Second
 	maxSlowCommits = 3
 	// leaseRenewal is how often a long push reminds the leader of its finished layers, which it keeps for an hour.
@@ -79,7 +79,7 @@ func (u *imageUpload) shouldRetry(err error) bool {
 	if !api.NothingWritten(err) && !canResume {
 		return false
 	}
-	return u.s.Now().Sub(u.progressAt) < uploadPatience
+	return u.s.Now().Sub(u.progressAt) < uploadStallTimeout
 }
 
 func (u *imageUpload) attempt(ctx context.Context) (*api.Image, error) {

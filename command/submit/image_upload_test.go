@@ -22,7 +22,7 @@ func (c *slowCommits) BeginImagePush(context.Context, api.ImagePush) ([]api.Blob
 }
 
 func (c *slowCommits) CommitImage(context.Context, api.ImagePush, api.WriteMeta) (*api.Image, error) {
-	time.Sleep(2 * uploadPatience)
+	time.Sleep(2 * uploadStallTimeout)
 	c.calls++
 	if c.calls <= c.failures {
 		return nil, api.Errorf(api.CodeBusy, "busy")

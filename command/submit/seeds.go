@@ -140,7 +140,7 @@ func (p *seedPacker) pack(ctx context.Context) (*ociarchive.Archive, error) {
 	if local.Dir == "" && hasFilesToKeep {
 		return nil, nil
 	}
-	p.askGit(ctx, local)
+	p.markTracked(ctx, local)
 	p.untrackIgnored(ctx, local, base)
 	local.Inherit(base)
 	p.built.SecretFiles = prefixed(p.request.SecretPrefix(), local.Secrets)
@@ -311,8 +311,8 @@ func (p *seedPacker) handleUnreadable(source string, err error) error {
 		cli.ShellQuote(source))
 }
 
-// askGit marks the files that Git tracks. Outside a repository, there are none.
-func (p *seedPacker) askGit(ctx context.Context, local *project.Seed) {
+// markTracked marks the files that Git tracks. Outside a repository, there are none.
+func (p *seedPacker) markTracked(ctx context.Context, local *project.Seed) {
 	if local.Dir == "" || local.File != "" {
 		return
 	}
