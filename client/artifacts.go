@@ -70,7 +70,7 @@ func (c *Client) releaseArtifacts(r *runner.Loop, a *instance.Allocation) {
 		return
 	}
 	links := launch.ArtifactLinks(c.dir.Allocation(r.FormatID(a.ID())))
-	r.Go(func(r *runner.Handle) { _ = dirtree.Remove(links) }) // Otherwise, they go with the directory.
+	r.Go(func(r *runner.Handle) { _ = dirtree.Remove(links) }) // On failure, they go with the directory.
 }
 
 // artifactMounts returns a mount for each artifact. Programs that run on the host use the links instead.

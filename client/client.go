@@ -141,7 +141,7 @@ func (c *Client) completeNode(n *api.Node) {
 	}
 }
 
-// RewriteState repopulates state.db after it has been recreated.
+// rewriteState repopulates state.db after it has been recreated.
 func (c *Client) rewriteState() {
 	c.runner.Post(func(r *runner.Loop) {
 		r.RewriteState()

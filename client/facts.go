@@ -24,7 +24,7 @@ func (c *Client) Facts(ctx context.Context, r *model.FactsRequest) (*model.Machi
 	if c.cfg.MeasureHost == nil {
 		return facts, nil
 	}
-	elapsed := time.Since(start)
+	elapsed := time.Since(start) // Adjust the host's times as if it had been measured at the start of this call.
 	facts.HostFacts = c.cfg.MeasureHost(ctx, model.HostQuery{DataDir: c.cfg.DataDir})
 	facts.Clock = facts.Clock.Add(-elapsed)
 	facts.Took += elapsed

@@ -17,12 +17,15 @@ const (
 	// followRetry is the maximum backoff after an error. It is short because other nodes have only two seconds to
 	// notice that an instance is stopping.
 	followRetry = 500 * time.Millisecond
+	// followWarnAfter is the number of failures in a row at which the client logs a warning.
+	followWarnAfter = 20
 )
 
 // follow relays routing updates from the server to Config.Edge until ctx is done or the client should switch servers.
 // It doesn't wait for the node to register, so new names can still be resolved while the cluster has no leader.
 func (s *session) follow(ctx context.Context) error {
-	for failures := 0; ; {
+	failures := 0
+	for {
 		next := time.Now().Add(followSpacing)
 		err := s.followOnce(ctx)
 		switch {
@@ -32,7 +35,7 @@ func (s *session) follow(ctx context.Context) error {
 			return err
 		case ctx.Err() == nil:
 			failures++
-			if failures == 20 {
+			if failures == followWarnAfter {
 				s.log.Warn("failed to update routes and service names, retrying", "server", s.addr, "error", err)
 			}
 			next = time.Now().Add(backoff.Delay(followSpacing, followRetry, failures))

@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// A node moves on quickly from a server that hangs. But each attempt that runs out of time doubles the next one's,
-	// so that slow machines get through instead of starting over forever.
+	// A node moves on quickly from a server that hangs. But the timeout doubles each time that it expires, so
+	// that a slow machine connects in the end.
 	connectTimeout    = 5 * time.Second
 	maxConnectTimeout = 30 * time.Second
 
@@ -112,7 +112,8 @@ func (l *link) serve(ctx context.Context, addr string) (time.Duration, error) {
 	dial, cancel := context.WithTimeout(ctx, backoff.Delay(connectTimeout, maxConnectTimeout, l.timeouts))
 	conn, err := l.c.cfg.Connect(dial, addr, Hello{NodeID: l.c.id, Name: l.c.cfg.Name, Incarnation: l.c.incarnation,
 		ClusterID: l.clusterState().Cluster})
-	if deadline, _ := dial.Deadline(); err == nil {
+	deadline, _ := dial.Deadline()
+	if err == nil {
 		l.timeouts = 0
 	} else if !time.Now().Before(deadline) {
 		l.timeouts++
@@ -297,8 +298,9 @@ func (s *session) shouldLeaveLeader(asked bool) bool {
 }
 
 // LeavesSlowServer reports whether the node should stop waiting for a server whose machine is up, but which doesn't
-// answer. Most nodes only leave if gossip has lost it. An edge leaves for any other, because it must not miss a
-// deployment. A node with stop_on_client_after always does, because that time is already running.
+// answer. Most nodes only leave if gossip has lost the server. An edge leaves whenever there is another server,
+// because it must not miss a deployment. A node that runs a task with stop_on_client_after always leaves, because that
+// timer is already running.
 func (c *Client) LeavesSlowServer(addr string) bool {
 	alive := c.cfg.Servers()
 	hasOther := slices.ContainsFunc(alive, func(s string) bool { return s != addr })

@@ -17,7 +17,8 @@ type Outcomes interface {
 // reportRoutes repeats the list of failing routes for as long as it has entries, and then sends it once more. So a lost
 // report or a new leader needs no special care, and an edge whose routes work sends nothing.
 func (s *session) reportRoutes(ctx context.Context) error {
-	for reported := false; ; {
+	reported := false // the servers may still list failing routes
+	for {
 		list, err := s.c.cfg.Outcomes.FailingRoutes(ctx, !reported)
 		reportDue := reported || len(list) > 0
 		if err == nil && reportDue {

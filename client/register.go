@@ -82,12 +82,13 @@ func (s *session) register(ctx context.Context) error {
 		}
 	}
 	// Apply the response even if the session has ended. The servers may be waiting for an instance to stop.
-	if err := s.runner.PostAndWait(context.WithoutCancel(ctx), func(r *runner.Loop) {
+	err = s.runner.PostAndWait(context.WithoutCancel(ctx), func(r *runner.Loop) {
 		if resp.Resend {
 			r.ReportAll()
 		}
 		r.ApplyDirectives(items, resp.Directives, resp.Ready)
-	}); err != nil {
+	})
+	if err != nil {
 		return err
 	}
 	if s.shouldLeaveLeader(resp.Redirect) {
@@ -170,7 +171,8 @@ func (l *link) switchToRestoredCluster(ctx context.Context) {
 		return
 	}
 	left := false
-	if err := l.runner.PostAndWait(ctx, func(r *runner.Loop) { left = r.LeaveClusterIfIdle() }); err != nil || !left {
+	err := l.runner.PostAndWait(ctx, func(r *runner.Loop) { left = r.LeaveClusterIfIdle() })
+	if err != nil || !left {
 		return
 	}
 	l.log.Info("joining the restored cluster of this agent's server", "from", old, "to", restored)

@@ -82,7 +82,8 @@ func (s *session) monitor(ctx context.Context) error {
 	if f := s.c.cfg.ServersChanged; f != nil {
 		serversChanged = f
 	}
-	changed, check := serversChanged(), (<-chan time.Time)(nil)
+	changed := serversChanged()
+	var check <-chan time.Time
 	for {
 		select {
 		case <-s.conn.Done():

@@ -9,7 +9,8 @@ import (
 	"cube/internal/model"
 )
 
-// LookUpTag implements rpc.Worker. It applies the rules for a pull, so that a plan reaches no further than a job.
+// LookUpTag implements rpc.Worker. It applies the access rules for a pull, so that a plan can only look up images that
+// its job could use.
 func (c *Client) LookUpTag(ctx context.Context, q model.TagQuery) (answer *model.TagAnswer, err error) {
 	access, namespace := c.node.Settings().Access, api.NamespaceOf(q.Job)
 	if !access.AllowsImage(namespace, q.NoHost, q.Image) {
@@ -49,7 +50,8 @@ func (c *Client) LookUpTag(ctx context.Context, q model.TagQuery) (answer *model
 	}
 	if refusal, ok := errors.AsType[*driver.StartError](err); ok && refusal.Permanent {
 		return nil, api.Errorf(api.CodeNotFound, "%v", err)
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, api.Errorf(api.CodeUnavailable, "%v", err)
 	}
 	return answer, nil

@@ -26,10 +26,11 @@ type Tunnel interface {
 	ProbeMTU(ctx context.Context, peers []netip.Addr) []model.PathMTU
 }
 
-// followPeers relays the peer list from the server to Config.Tunnel until ctx is done. It leaves it to poll to notice
-// that the server is of no use.
+// followPeers relays the peer list from the server to Config.Tunnel until ctx is done. It retries after any error,
+// and relies on poll to end the session if the server doesn't work.
 func (s *session) followPeers(ctx context.Context) error {
-	for failures := 0; ctx.Err() == nil; {
+	failures := 0
+	for ctx.Err() == nil {
 		cluster := s.clusterState()
 		u, err := s.conn.TunnelPeers(ctx, &rpc.PeersRequest{Node: s.c.id, Epoch: cluster.Epoch, Index: cluster.Index,
 			Version: s.c.cfg.Tunnel.PeersVersion()})
@@ -38,7 +39,7 @@ func (s *session) followPeers(ctx context.Context) error {
 		}
 		if err != nil {
 			failures++
-			if failures == 20 {
+			if failures == followWarnAfter {
 				s.log.Warn("failed to update the tunnel's peers, retrying", "server", s.addr, "error", err)
 			}
 			signal.Pause(ctx, backoff.Delay(followSpacing, 2*time.Second, failures))

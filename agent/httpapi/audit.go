@@ -33,7 +33,11 @@ func parseAuditQuery(v url.Values) (q api.AuditQuery, err error) {
 	q = api.AuditQuery{Who: v.Get("who"), Action: v.Get("action"), Object: v.Get("object"),
 		Result: api.AuditResult(v.Get("result"))}
 	for name, t := range map[string]*time.Time{"since": &q.Since, "until": &q.Until} {
-		if s := v.Get(name); s != "" && t.UnmarshalText([]byte(s)) != nil {
+		s := v.Get(name)
+		if s == "" {
+			continue
+		}
+		if err := t.UnmarshalText([]byte(s)); err != nil {
 			return q, api.Errorf(api.CodeInvalid, "%s must be a timestamp such as 2026-11-23T10:00:00Z, got %.40q",
 				name, s)
 		}

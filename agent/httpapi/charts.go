@@ -40,7 +40,7 @@ func readCharts(key string, f func(context.Context, string, time.Duration) (*api
 	return typedHandler{serve, f, noBody}
 }
 
-// Paths can name people and documents, so they need the same right as logs.
+// pathRoutes requires the same capability as logs, because a request's path can name people and documents.
 func (h *handler) pathRoutes(service api.PathReader) []Route {
 	return []Route{{
 		Pattern: "GET /v1/jobs/{name}/paths", summary: "Get a job's slowest and most failing paths",

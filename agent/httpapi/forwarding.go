@@ -21,7 +21,8 @@ const (
 var forwardingByPath = sync.OnceValue(func() map[string]forwarding {
 	paths := map[string]forwarding{}
 	for _, r := range Routes() {
-		if _, path, _ := strings.Cut(r.Pattern, " "); r.forwarding != 0 {
+		if r.forwarding != 0 {
+			_, path, _ := strings.Cut(r.Pattern, " ")
 			paths[path] = r.forwarding
 		}
 	}

@@ -90,7 +90,8 @@ func serveRestricted(a Authority, route Route, caller api.Caller, next http.Hand
 	ctx, cancel := context.WithCancelCause(api.WithPermissions(r.Context(), p))
 	defer cancel(nil)
 	delay := watchAfter
-	if route.Capability == api.CapExec { // An instance with host access can start sooner than that.
+	if route.Capability == api.CapExec {
+		// Watch at once. Within watchAfter, the namespace could get host access and start an instance that uses it.
 		delay = 0
 	}
 	watch := time.AfterFunc(delay, func() { cancelWhenRoleEnds(ctx, cancel, a, route, caller, p) })

@@ -15,7 +15,7 @@ import (
 const (
 	// A single request for a job's logs opens a stream to each instance. If the reader is slow, each stream can buffer
 	// about 400 KiB.
-	memoryPerLogStream     = 8 << 20 // of the machine
+	memoryPerLogStream     = 8 << 20 // the server allows one stream for this much of the machine's memory
 	maxLogStreams          = 8 * logmerge.MaxInstances
 	maxLogStreamsPerAdmin  = 4 * logmerge.MaxInstances
 	maxLogStreamsPerCaller = logmerge.MaxInstances + 32 // enough for the largest request and a few small ones

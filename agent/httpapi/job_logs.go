@@ -36,10 +36,12 @@ func (h *handler) jobLogs(service logmerge.Source) http.HandlerFunc {
 			return
 		}
 		var until time.Time
-		if s := r.URL.Query().Get("until"); s != "" && until.UnmarshalText([]byte(s)) != nil {
-			httpio.WriteError(w, api.Errorf(api.CodeInvalid,
-				"until must be a timestamp such as 2026-11-23T10:00:00Z, got %.40q", s))
-			return
+		if s := r.URL.Query().Get("until"); s != "" {
+			if err := until.UnmarshalText([]byte(s)); err != nil {
+				httpio.WriteError(w, api.Errorf(api.CodeInvalid,
+					"until must be a timestamp such as 2026-11-23T10:00:00Z, got %.40q", s))
+				return
+			}
 		}
 		reader, err := logmerge.Open(r.Context(), &limitedLogSource{Source: service, open: &h.logStreams}, request)
 		if err != nil {
@@ -97,8 +99,9 @@ func (w *jobLogWriter) Line(l logmerge.Line) error {
 }
 
 func (w *jobLogWriter) Notify(n logmerge.Notice) {
+	line := JobLogLine{Instance: n.Name, ID: n.ID, Notice: n.Kind, Message: brief.Text(n.Message, 1024)}
 	// If the client has disconnected, the request's context ends the stream.
-	if w.write(JobLogLine{Instance: n.Name, ID: n.ID, Notice: n.Kind, Message: brief.Text(n.Message, 1024)}) == nil {
+	if err := w.write(line); err == nil {
 		_ = w.Flush()
 	}
 }

@@ -48,8 +48,8 @@ func read[T any](h *handler, key string, f readFunc[T]) typedHandler {
 	return typedHandler{serve, f, noBody}
 }
 
-// memoryPerEncoder is how much of the machine's memory it takes to encode one more response at a time. The size of a
-// response isn't known until it is encoded, so it can't be charged to the request before.
+// memoryPerEncoder limits how many responses are encoded at once: one for this much of the machine's memory. The size
+// of a response isn't known until it is encoded, so it can't be charged to the request before.
 const memoryPerEncoder = 512 << 20
 
 func (h *handler) encode(ctx context.Context, v any) ([]byte, error) {

@@ -142,8 +142,8 @@ func (r Route) deniedToBrowsers() bool {
 	return administrative && !r.safeForBrowsers
 }
 
-// deniedToSSO is like deniedToBrowsers. Access must end soon after the provider has disabled an account. A code is
-// allowed, because it ends with the token that has created it.
+// deniedToSSO is like deniedToBrowsers. Access must end soon after the provider has disabled an account. Creating a
+// sign-in code is allowed, because that access ends together with the caller's token.
 func (r Route) deniedToSSO() bool { return r.deniedToBrowsers() && r.Pattern != patternCodes }
 
 // TargetGroup is an entry in Prometheus' HTTP service discovery format. See

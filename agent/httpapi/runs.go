@@ -26,7 +26,8 @@ func (h *handler) runRoutes(service api.Runs) []Route {
 	}}
 }
 
-// jobResults can't use sharedReads, for which the index only says when to answer. Here it also selects the answer.
+// jobResults can't use sharedReads, which assumes that the index only says when to answer. On this route, the index
+// also selects the runs.
 func (h *handler) jobResults(service api.Runs) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		var out response

@@ -207,7 +207,8 @@ func (h *handler) readVolumeBackup(service api.VolumeBackups) http.HandlerFunc {
 		w.Header().Set("Content-Type", mediaBinary)
 		w.Header().Set("Cache-Control", "no-store")
 		control := http.NewResponseController(w)
-		_ = control.Flush() // Without the header, a follower would take an abort for a lost leader.
+		// Send the header now. Otherwise, a server that forwards the request would mistake an abort for a lost leader.
+		_ = control.Flush()
 		for err == nil {
 			_ = control.SetWriteDeadline(time.Now().Add(downloadStall))
 			_, err = io.CopyN(w, data, 1<<20)

@@ -38,7 +38,8 @@ func (l *writeLimiter) take(subject string) bool {
 	if l.fullAt == nil {
 		l.fullAt = map[string]time.Time{}
 	}
-	if _, known := l.fullAt[subject]; !known { // A pipeline that signs in can have a new subject for each branch.
+	if _, known := l.fullAt[subject]; !known {
+		// Forget the full buckets, or the map would keep growing: a pipeline can have a new subject for each branch.
 		maps.DeleteFunc(l.fullAt, func(_ string, full time.Time) bool { return full.Before(now) })
 	}
 	l.fullAt[subject] = now.Add(refill)
@@ -49,7 +50,8 @@ func (l *writeLimiter) take(subject string) bool {
 func (l *writeLimiter) limit(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		caller, _ := api.CallerFrom(r.Context())
-		if api.PermissionsFrom(r.Context()).Allows(api.CapOperator, api.AllNamespaces) || l.take(caller.Subject) {
+		admin := api.PermissionsFrom(r.Context()).Allows(api.CapOperator, api.AllNamespaces)
+		if admin || l.take(caller.Subject) {
 			next(w, r)
 			return
 		}

@@ -75,9 +75,9 @@ const (
 func (a *authenticator) servePublic(w http.ResponseWriter, r *http.Request) {
 	network, requests := a.source(r), &a.publicRequests
 	if ip, err := netip.ParseAddr(network); err == nil && ip.Is6() {
-		network = netip.PrefixFrom(ip, 64).Masked().String() // One machine has all of these.
+		network = netip.PrefixFrom(ip, 64).Masked().String() // One machine can use a whole /64.
 	}
-	if cameThroughEdge(r) { // as in serveWebSocket
+	if cameThroughEdge(r) { // Count these separately, so that the internet can't lock out users who connect directly.
 		if httpapi.IsExchange(r) { // see acceptedFor
 			writeUnauthenticated(w, api.AuthenticationRequired())
 			return

@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	memoryPerRequest = 512 << 10 // of the machine, for each unfinished request. An idle one takes a tenth of that.
+	// memoryPerRequest is the machine's memory for each unfinished request. An idle request takes a tenth of that.
+	memoryPerRequest = 512 << 10
 	// memoryPerByte is the machine's memory for each byte that requests hold. The garbage collector needs a multiple.
 	memoryPerByte = 32
 	// scrapeBytes is charged for a server's metrics, which are held in memory but have no known length.

@@ -113,7 +113,8 @@ func (c *clientAPI) withWaiting(ctx context.Context, err error) error {
 	return api.Errorf(api.CodeUnavailable, "this client has not reached a server since it started. Check that one is running and that -join points to it. Waiting for a server: %s", strings.Join(waiting, ", "))
 }
 
-// tunnelBytes is what a tunnel holds, until much data has passed. This agent never learns who is at its end.
+// tunnelBytes is the memory that a tunnel holds until much data has passed. This agent never learns who the caller is,
+// so it charges the connection.
 const tunnelBytes = 80 << 10
 
 // tunnel proxies conn to the client's current server until either side closes the connection. It always returns nil
@@ -135,10 +136,11 @@ func (c *clientAPI) waitForServer(ctx context.Context) (addr string, err error) 
 	if c.upstream.Unaccepted() {
 		return "", api.Errorf(api.CodeUnavailable, "this client is waiting to be accepted: on a server, run 'cube node accept' with the code from the agent's output")
 	}
-	if signal.Retry(ctx, replica.LeaderWait, c.upstream.Changed, func() (connected, attempted bool) {
+	found := signal.Retry(ctx, replica.LeaderWait, c.upstream.Changed, func() (connected, attempted bool) {
 		addr, connected = c.upstream.Current()
 		return connected, connected
-	}) {
+	})
+	if found {
 		return addr, nil
 	}
 	known := c.upstream.Servers()

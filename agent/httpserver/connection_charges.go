@@ -34,6 +34,7 @@ func chargeSignedIn(r *http.Request, signedIn *budget.Budget) (done func()) {
 // skipRefusedBody keeps net/http from waiting for the body of a request that was answered without credentials.
 func skipRefusedBody(w http.ResponseWriter) {
 	if w.Header().Get("Connection") == "close" {
-		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(refusedBodyWait)) // It may be closed.
+		// This fails if the connection is already closed.
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(refusedBodyWait))
 	}
 }

@@ -54,7 +54,9 @@ func (c Config) publish(h http.Handler) http.Handler {
 	if !c.IsLoopback() {
 		h = requireTLS(h)
 	}
-	return restrictAccess(withWebsite(website.New(!c.DisableUI), !c.IsLoopback(), h), c.Name)
+	site := website.New(!c.DisableUI)
+	h = withWebsite(site, !c.IsLoopback(), h)
+	return restrictAccess(h, c.Name)
 }
 
 func isReload(r *http.Request) bool { return r.Method+" "+r.URL.Path == httpapi.RouteReload.Pattern }

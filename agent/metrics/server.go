@@ -79,18 +79,20 @@ func backupMetrics(s *scrape, targets []api.BackupTarget) {
 }
 
 func problemMetrics(s *scrape, problems []api.Problem) {
-	counts := map[[6]string]int{}
+	type series struct{ kind, object, name, namespace, severity, planned string }
+	counts := map[series]int{}
 	for _, p := range problems {
 		if p.Object == api.ProblemJob {
 			p.Name = p.Job // The runs of a job share its series.
 		}
-		counts[[6]string{p.Kind, string(p.Object), p.Name, p.Namespace(), string(p.Severity),
-			strconv.FormatBool(p.Planned)}]++
+		key := series{kind: p.Kind, object: string(p.Object), name: p.Name, namespace: p.Namespace(),
+			severity: string(p.Severity), planned: strconv.FormatBool(p.Planned)}
+		counts[key]++
 	}
 	open := s.gauges("cube_problems", "Number of open problems, as 'cube status' lists them.")
 	for l, n := range counts {
-		open.add(float64(n), labels("kind", l[0], "object", l[1], "name", l[2], "namespace", l[3], "severity", l[4],
-			"planned", l[5]))
+		open.add(float64(n), labels("kind", l.kind, "object", l.object, "name", l.name, "namespace", l.namespace,
+			"severity", l.severity, "planned", l.planned))
 	}
 }
 

@@ -78,9 +78,10 @@ func (s *timingSink) add(key timingKey, name string, buckets []float64, help str
 // AddSampleWithLabels implements metrics.MetricSink. go-metrics passes all samples to this method.
 func (s *timingSink) AddSampleWithLabels(parts []string, milliseconds float32, _ []metrics.Label) {
 	var key timingKey
-	if copy(key[:], parts) < len(parts) {
+	if len(parts) > len(key) {
 		return
 	}
+	copy(key[:], parts)
 	if h := s.histograms[key]; h != nil {
 		h.Observe(float64(milliseconds) / 1000)
 	}

@@ -23,10 +23,12 @@ import (
 )
 
 const (
-	maxSockets            = 1024 // A socket with a few subscriptions takes about 100 kB.
-	maxSocketsPerCaller   = 256
-	memoryPerSocket       = 2 << 20 // of the machine
-	memoryPerSubscription = 2 << 20 // of the machine. One takes up to 50 kB, with its feed and its request.
+	maxSockets          = 1024 // A socket with a few subscriptions takes about 100 kB.
+	maxSocketsPerCaller = 256
+	// memoryPerSocket is the machine's memory for each socket that the hub allows.
+	memoryPerSocket = 2 << 20
+	// memoryPerSubscription is the same for a subscription, which takes up to 50 kB with its feed and its request.
+	memoryPerSubscription = 2 << 20
 	// memoryPerBodyByte is the machine's memory for each byte of compressed bodies. A page needs less than 200 kB.
 	memoryPerBodyByte = 64
 )

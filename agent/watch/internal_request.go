@@ -94,7 +94,8 @@ func (w *responseWriter) failure() error {
 	if w.status == http.StatusOK {
 		return nil
 	}
-	if e := new(api.Error); json.Unmarshal(w.errorBody, e) == nil && e.Code != "" {
+	e := new(api.Error)
+	if err := json.Unmarshal(w.errorBody, e); err == nil && e.Code != "" {
 		return e
 	}
 	return api.Errorf(api.CodeUnavailable, "the server did not complete the request")

@@ -164,7 +164,10 @@ func (s *socket) send(ctx context.Context, m SubscriptionMessage) {
 		defer func() { <-s.writing }()
 	case <-ctx.Done():
 	}
-	if ctx.Err() == nil && s.write(m) != nil {
+	if ctx.Err() != nil {
+		return
+	}
+	if err := s.write(m); err != nil {
 		s.conn.CloseNow()
 	}
 }

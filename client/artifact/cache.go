@@ -127,7 +127,8 @@ func (c *Cache) link(ctx context.Context, r Request, dir string) error {
 	return os.Symlink(entry, link)
 }
 
-// fetchUnlessFailed repeats a recent failure, or else each instance of a job would download the same wrong file.
+// fetchUnlessFailed fetches the artifact, or returns the error of a recent attempt. Otherwise, each instance of a job
+// would download the same wrong file.
 func (c *Cache) fetchUnlessFailed(ctx context.Context, r Request) error {
 	began := time.Now()
 	key := attempt{r.Artifact, r.Job, r.Version}
@@ -173,7 +174,10 @@ func (c *Cache) fetchWithRetries(ctx context.Context, r Request) error {
 func (c *Cache) evict(ctx context.Context, namespace api.Root) (removed int) {
 	unused, _ := c.UnusedImages(ctx) // The caller reports the full disk.
 	for _, i := range unused {
-		if strings.HasPrefix(i.ID, string(namespace)+"/") && c.RemoveImage(ctx, i.ID) == nil {
+		if !strings.HasPrefix(i.ID, string(namespace)+"/") {
+			continue
+		}
+		if err := c.RemoveImage(ctx, i.ID); err == nil {
 			removed++
 		}
 	}
@@ -230,7 +234,7 @@ func (c *Cache) RemoveImage(_ context.Context, key string) error {
 	if linked, err := c.linked(); err != nil || linked[key] {
 		return cmp.Or(err, errInUse)
 	}
-	// Half a directory must never be found under its key.
+	// Rename the entry before deleting it, so that a crash can't leave half a directory under its key.
 	entry := filepath.Join(c.cfg.Dir, key)
 	trash := filepath.Join(c.cfg.Dir, scratchDir, rand.Text())
 	if err := os.MkdirAll(filepath.Dir(trash), 0o700); err != nil {

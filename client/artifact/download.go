@@ -62,7 +62,7 @@ func (f *fetch) fromURL(ctx context.Context, t *tree) error {
 	body := readerFunc(func(p []byte) (int, error) {
 		stall.Reset(stallTimeout)
 		n, err := response.Body.Read(p)
-		stall.Stop() // A slow disk is not the server's silence.
+		stall.Stop() // Only the read counts, so that a slow disk can't look like a stalled server.
 		sum.Write(p[:n])
 		if err != nil && err != io.EOF {
 			err = failed(cmp.Or(context.Cause(ctx), withoutQuotes(err)))
@@ -114,7 +114,7 @@ func withoutQuotes(err error) error {
 
 // byName tries a host's addresses in turn. The agent's proxy is a host like any other.
 func (d Dial) byName(ctx context.Context, _, address string) (net.Conn, error) {
-	host, service, _ := net.SplitHostPort(address) // Package http has built it.
+	host, service, _ := net.SplitHostPort(address) // The address comes from package http, so it is valid.
 	port, err := net.LookupPort("tcp", service)
 	if err != nil {
 		return nil, &net.OpError{Op: "dial", Err: err}

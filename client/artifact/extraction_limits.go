@@ -12,7 +12,7 @@ type extractionLimits struct {
 
 func newExtractionLimits(memory int64) extractionLimits {
 	return extractionLimits{
-		turns: semaphore.NewWeighted(1 + memory/(4<<30)),
+		turns: semaphore.NewWeighted(1 + memory/(4<<30)), // one more extraction at once for every 4 GiB
 		// Until the garbage collector has run, a window can cost three times its size. 'zstd -19' needs 8 MiB, and
 		// 'zstd --long' 128 MiB.
 		zstdWindow: min(memory/32, 128<<20),

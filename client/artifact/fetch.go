@@ -112,7 +112,8 @@ func (f *fetch) fromStore(ctx context.Context, t *tree) error {
 	blob, err := f.Images.OpenBlob(ctx, f.Digest, layer.Digest)
 	if api.CodeOf(err) == api.CodeNotFound {
 		return refusal{err}
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
 	defer blob.Close()
@@ -173,7 +174,7 @@ func checkSize(n int64) error {
 
 // syncTree writes a file or directory to disk. For many files, syncing the whole file system is much faster.
 func syncTree(path string) error {
-	left := 100
+	left := 100 // the number of files from which the whole file system is synced
 	err := filepath.WalkDir(path, func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.Type() == fs.ModeSymlink {
 			return err

@@ -27,6 +27,9 @@ const (
 	maxPath    = 1024
 	maxDepth   = 64
 	entryCost  = 4096 // the disk space that even an empty entry may take
+
+	zipFileSignature    = "PK\x03\x04" // begins each file in a zip archive, and so the archive itself
+	zipListingSignature = "PK\x01\x02" // begins each entry in its table of contents
 )
 
 // tree writes a file or directory named top. Everyone can read and run its files, because the task's user is unknown
@@ -57,7 +60,7 @@ func (f *fetch) extract(ctx context.Context, t *tree, archive string) error {
 	if _, err := file.ReadAt(magic, 0); err != nil {
 		return badArchive(err)
 	}
-	if string(magic) == "PK\x03\x04" {
+	if string(magic) == zipFileSignature {
 		return badArchive(t.addZip(file, watch))
 	}
 	plain, err := ociarchive.Decompress(file, f.limits.zstdWindow)
@@ -80,7 +83,8 @@ func badArchive(err error) error {
 }
 
 func (t *tree) addTar(r io.Reader, dir string) error {
-	for archive := tar.NewReader(r); ; {
+	archive := tar.NewReader(r)
+	for {
 		h, err := archive.Next()
 		if err == io.EOF {
 			return nil
@@ -106,7 +110,7 @@ type zipFile struct {
 func (z *zipFile) ReadAt(p []byte, offset int64) (int, error) {
 	n, err := z.ReaderAt.ReadAt(p, offset)
 	z.left -= int64(len(p))
-	z.headersLeft -= bytes.Count(p[:n], []byte("PK\x01\x02"))
+	z.headersLeft -= bytes.Count(p[:n], []byte(zipListingSignature))
 	if z.left < 0 || z.headersLeft < 0 {
 		return 0, refuse("the zip archive has too many entries for this node: use a tar archive")
 	}
@@ -193,7 +197,7 @@ func (t *tree) create(dir, name string, h *tar.Header, content io.Reader) error 
 		if !below { // Mounting this link would mount its target.
 			return badLink(h.Name)
 		}
-		// The header's strings may be parts of a much larger one.
+		// Clone the target, because it may be part of a much larger string that would otherwise stay in memory.
 		t.links = append(t.links, symlink{relative, strings.Clone(h.Linkname)})
 		return nil
 	}

@@ -100,8 +100,8 @@ func reason(ctx context.Context, err error, c *api.Check, redact func(string) st
 	case errors.As(err, &dns):
 		return dns.Err
 	}
-	for inner := errors.Unwrap(err); inner != nil; inner = errors.Unwrap(err) {
-		err = inner
+	for errors.Unwrap(err) != nil { // Find the innermost error.
+		err = errors.Unwrap(err)
 	}
 	if redact != nil {
 		return redact(err.Error())

@@ -15,10 +15,13 @@ import (
 )
 
 // The container of a console ('cube task exec -fresh') is an ordinary allocation with one more rule: it only runs while
-// a session is attached to it. The node enforces that rule itself, so that it holds whichever other party dies.
+// a session is attached to it. The node enforces that rule itself, so that it holds even if the CLI or a server dies.
 
 // attachTimeout is how long an allocation and its session wait for each other.
 const attachTimeout = 30 * time.Second
+
+// exitStartFailed is the exit code that 'docker run' uses if it can't start the container.
+const exitStartFailed = 125
 
 // console is the record of an allocation for a console. It is not saved, because sessions end with the agent.
 type console struct {
@@ -44,7 +47,12 @@ func (s *Service) advanceConsole(r *runner.Loop, a *instance.Allocation, _ *inst
 	c := s.consoles[a.ID()]
 	if a.Ended() {
 		if c != nil {
-			c.ended <- consoleExit{a.Status(), a.StopReason() != "", r.Policy(a).Memory, r.Job(a).Rehearsal() != nil}
+			c.ended <- consoleExit{
+				status:    a.Status(),
+				stopped:   a.StopReason() != "",
+				memory:    r.Policy(a).Memory,
+				rehearsal: r.Job(a).Rehearsal() != nil,
+			}
 			delete(s.consoles, a.ID())
 		}
 		return
@@ -134,9 +142,10 @@ func (s *Service) runConsole(ctx context.Context, id api.ID, request *driver.Exe
 	switch {
 	case exit.stopped:
 		return -1, api.Errorf(api.CodeConflict, "the container was stopped: %s", wording.Reason(exit.status.Message))
-	case exit.rehearsal && exit.status.StartedAt == 0: // The backup may be the cause. The code is Docker's.
+	case exit.rehearsal && exit.status.StartedAt == 0:
+		// The backup may be why the container didn't start, so report an exit code instead of an error.
 		fmt.Fprint(request.Stderr, wording.Reason(exit.status.Message))
-		return 125, nil
+		return exitStartFailed, nil
 	case exit.status.StartedAt == 0 || exit.status.ExitCode < 0:
 		return -1, api.Errorf(api.CodeUnavailable, "%s", wording.Reason(exit.status.Message))
 	case exit.rehearsal:

@@ -53,7 +53,7 @@ func (b *ballast) reserve(dir string, disk diskspace.Space) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	size := min(ballastBytes, disk.Size/100) // After its release, the disk still counts as full.
+	size := min(ballastBytes, disk.Size/100) // so small that the disk still counts as full without it
 	for i := range ballastFiles {
 		f, err := os.OpenFile(filepath.Join(dir, strconv.Itoa(i)), os.O_WRONLY|os.O_CREATE, 0o600)
 		if err != nil {

@@ -34,11 +34,12 @@ type area struct {
 }
 
 // surveyLowDisks finds out what uses the disks that are short of room, until ctx is done. That can take minutes, so it
-// doesn't hold up the report that they are.
+// has its own goroutine, and Run reports a low disk without waiting for it.
 func (w *Watcher) surveyLowDisks(ctx context.Context) {
 	var surveyed []disk
 	var surveyedAt time.Time
-	for pause := diskPoll; signal.Pause(ctx, pause); {
+	pause := diskPoll
+	for signal.Pause(ctx, pause) {
 		w.mu.Lock()
 		low := w.low
 		w.mu.Unlock()
@@ -66,7 +67,7 @@ func (w *Watcher) survey(ctx context.Context, d disk) {
 		}
 	}
 	var areas []area
-	if w.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) { areas = w.areas(r, containers) }) != nil {
+	if err := w.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) { areas = w.areas(r, containers) }); err != nil {
 		return
 	}
 	space, err := w.cfg.SpaceOf(d.dir)

@@ -115,7 +115,10 @@ func (w *Watcher) reclaim() {
 		return
 	}
 	d, err := w.cfg.SpaceOf(w.cfg.Dir.Path())
-	if wanted := min(d.Size/10, plenty); err == nil && d.Free < wanted {
+	if err != nil {
+		return
+	}
+	if wanted := min(d.Size/10, plenty); d.Free < wanted {
 		w.cfg.Reclaim(wanted - d.Free)
 	}
 }

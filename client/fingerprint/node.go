@@ -131,7 +131,8 @@ func (n *Node) Watch(ctx context.Context, upkeep func(context.Context), register
 	}
 }
 
-// refreshDrivers gives slow drivers their time, unless there is news such as an outage.
+// refreshDrivers fingerprints the drivers, and waits up to slowFingerprintTimeout for them. After fingerprintTimeout, a
+// call of RefreshSoon ends the wait, so that a change such as an outage is reported in time.
 func (n *Node) refreshDrivers(ctx context.Context, all bool) {
 	ctx, cancel := watchdog.WithTimeout(ctx, slowFingerprintTimeout)
 	defer cancel()
@@ -148,7 +149,8 @@ func (n *Node) refreshDrivers(ctx context.Context, all bool) {
 }
 
 // fingerprintDrivers concurrently fingerprints all drivers or only the unhealthy ones, then updates the node's
-// description. One that doesn't answer in time keeps its health or fault, because the runner decides whether it hangs.
+// description. A driver that doesn't answer in time keeps its previous result, because the runner decides whether
+// it hangs.
 func (n *Node) fingerprintDrivers(ctx context.Context, all bool) {
 	n.mu.Lock()
 	list, generation := n.cfg.Drivers.All()
@@ -205,7 +207,8 @@ func (n *Node) Update() {
 		attributes = map[string]string{}
 	}
 	for name, info := range infos {
-		if !info.Healthy && info.Fault != api.FaultFull { // Instances with constraints on these must stay.
+		// Keep a driver's attributes if only its disk is full. Instances with constraints on them must not be moved.
+		if !info.Healthy && info.Fault != api.FaultFull {
 			continue
 		}
 		attributes["driver."+name] = "true"

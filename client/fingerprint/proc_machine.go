@@ -80,9 +80,10 @@ func (m *procMachine) Fingerprint(diskPath string) (map[string]string, api.Resou
 	if err != nil {
 		return nil, total, err
 	}
-	if free >= 10<<10 {
+	const mibPerGiB = 1 << 10
+	if free >= 10*mibPerGiB {
 		// Round down to whole GiB so that the fingerprint is usually stable across agent restarts.
-		free = free >> 10 << 10
+		free -= free % mibPerGiB
 	}
 	total = api.Resources{CPU: int64(cores) * 1000, Memory: int64(memory.MemTotal >> 10), Disk: free}
 	m.addOptional(attrs)
@@ -129,8 +130,8 @@ func (m *procMachine) addOptional(attrs map[string]string) {
 // cgroupVersion returns "2" if the unified hierarchy has controllers, "1" if the controllers are mounted separately,
 // and "" if there are no controllers. Some cgroup v1 hosts also mount a unified hierarchy with no controllers.
 func (m *procMachine) cgroupVersion() string {
-	if b, err := os.ReadFile(m.path("sys/fs/cgroup/cgroup.controllers")); err == nil &&
-		len(strings.Fields(string(b))) > 0 {
+	controllers, err := os.ReadFile(m.path("sys/fs/cgroup/cgroup.controllers"))
+	if err == nil && len(strings.Fields(string(controllers))) > 0 {
 		return "2"
 	}
 	for _, controller := range []string{"memory", "cpu", "cpu,cpuacct"} {

@@ -66,8 +66,9 @@ func (c *Collector) Run(ctx context.Context, currentStore func() driver.ImageSto
 			var spare []driver.Image
 			unused, spare, err = c.withoutNeeded(ctx, unused)
 			unneeded = c.removeImages(ctx, store, unused, unneeded, urgent)
-			for ; urgent && len(spare) > 0 && c.imageDiskAlmostFull(ctx, store); spare = spare[1:] {
+			for urgent && len(spare) > 0 && c.imageDiskAlmostFull(ctx, store) {
 				c.removeImages(ctx, store, spare[:1], nil, true)
+				spare = spare[1:]
 			}
 		}
 		if err != nil { // Log at debug level, since the client warns about unreachable servers and engines elsewhere.
@@ -104,7 +105,8 @@ func (c *Collector) withoutNeeded(ctx context.Context, images []driver.Image,
 	for _, i := range images {
 		needed, essential := false, false
 		for _, name := range i.Names {
-			if at := slices.Index(answer.Spare, name); slices.Contains(answer.Needed, name) {
+			at := slices.Index(answer.Spare, name)
+			if slices.Contains(answer.Needed, name) {
 				needed = true
 				essential = essential || at < 0
 				age[i.ID] = max(age[i.ID], at)
@@ -124,7 +126,7 @@ func (c *Collector) withoutNeeded(ctx context.Context, images []driver.Image,
 // there were any. A large image may not fit although the disk is below imageDiskThreshold.
 func (c *Collector) MakeRoomAfter(ctx context.Context, d driver.Driver, failure error) bool {
 	store, ok := d.(driver.ImageStore)
-	if !ok || !strings.Contains(failure.Error(), syscall.ENOSPC.Error()) { // Engines send text.
+	if !ok || !strings.Contains(failure.Error(), syscall.ENOSPC.Error()) { // An engine's error is only text.
 		return false
 	}
 	unused, _ := store.UnusedImages(ctx) // After an error, nothing is removed, and the caller reports the full disk.

@@ -25,7 +25,7 @@ func apiFiles(access *rpc.APIAccess) []api.Template {
 	}
 }
 
-// addAPIEnv adds the variables that lead a program to the API. A task may name the servers itself.
+// addAPIEnv adds the variables that a program needs to reach the API. A task's own CUBE_ADDR takes precedence.
 func addAPIEnv(env map[string]string, servers []string, secretsDir string) {
 	env["CUBE_ADDR"] = cmp.Or(env["CUBE_ADDR"], strings.Join(servers, ","))
 	env["CUBE_TOKEN_FILE"] = secretsDir + strings.TrimPrefix(api.TokenFile, api.SecretsDirectory)
@@ -38,7 +38,8 @@ func (s *source) serversFor(driver string, access *rpc.APIAccess) (servers []str
 	alias := s.cfg.Node.Describe().LoopbackAlias()
 	relayed := alias != "" && s.cfg.Relay != nil && !api.TraitsOf(driver).HostNetwork()
 	for _, addr := range slices.Concat(s.cfg.Servers(), access.Servers) {
-		if server, _ := netip.ParseAddrPort(addr); relayed && server.Addr().IsLoopback() {
+		server, _ := netip.ParseAddrPort(addr)
+		if relayed && server.Addr().IsLoopback() {
 			addr = netip.AddrPortFrom(netip.MustParseAddr(alias), server.Port()).String()
 			if err := s.cfg.Relay.open(addr, server.String()); err != nil {
 				s.cfg.Log.Warn("containers may not reach the API: set -bind to a non-loopback address", "error", err)

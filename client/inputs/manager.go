@@ -53,7 +53,8 @@ func (m *Manager) Feature() *runner.Feature {
 	return &runner.Feature{Advance: m.advanceInputs, Starting: m.starting, Recovered: m.findFiles}
 }
 
-// Redactor returns a function that removes an allocation's secrets from its output. Any goroutine may call that.
+// Redactor returns a function that removes an allocation's secrets from its output. That function is safe
+// for concurrent use.
 func (m *Manager) Redactor(_ *runner.Loop, id api.ID) func(string) string {
 	if s := m.states[id]; s != nil {
 		return s.source.redactOutput
@@ -80,7 +81,7 @@ func (m *Manager) starting(_ *runner.Loop, request *launch.Request) {
 // inputState tracks an allocation's secrets and files. Most allocations have neither and don't need an inputState.
 type inputState struct {
 	source     *source
-	tokenIndex uint64 // the latest that the allocation was seen with
+	tokenIndex uint64 // the allocation's TokenIndex at the latest check
 
 	version uint64    // job version of the latest refresh; 0 if a refresh is needed
 	node    *api.Node // node description used by the latest refresh
@@ -92,7 +93,8 @@ type inputState struct {
 // refreshRetry is the delay before a failed refresh is retried.
 const refreshRetry = 10 * time.Second
 
-// tokenDelay keeps a new token from a removed person's open shell, which the servers close within a second.
+// tokenDelay postpones writing a new token. A user who has lost access may still have a shell in the container and
+// must not read it. The servers close that shell within a second.
 const tokenDelay = 2 * time.Second
 
 // noticeToken asks for a refresh if the allocation's token has been replaced.
@@ -106,7 +108,8 @@ func (s *inputState) noticeToken(index uint64, now time.Time) {
 
 // advanceInputs keeps the files of a running allocation up to date and deletes them once it has ended.
 func (m *Manager) advanceInputs(r *runner.Loop, a *instance.Allocation, p *instance.Policy, now time.Time) {
-	s, needed := m.states[a.ID()], p != nil && p.HasInputs
+	s := m.states[a.ID()]
+	needed := p != nil && p.HasInputs
 	if s == nil {
 		if !needed || a.Ended() {
 			return

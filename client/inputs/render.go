@@ -262,7 +262,8 @@ func (r *renderer) renderEnv(key, text string, sensitive bool) (string, error) {
 // refreshFiles updates the files of the running containers. If a file can only be changed by restarting the instance,
 // refreshFiles returns its path.
 func (s *source) refreshFiles(ctx context.Context, r launch.Request, containers []instance.State) (string, error) {
-	t, dir := r.Job.Task(r.Main.Task).ForSlot(r.Main.Slot), ""
+	t := r.Job.Task(r.Main.Task).ForSlot(r.Main.Slot)
+	dir := ""
 	if s.cfg.Dir != nil {
 		dir = s.cfg.Dir.Allocation(r.ID)
 	}

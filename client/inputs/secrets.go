@@ -22,8 +22,8 @@ import (
 // source fetches and renders the inputs of one allocation. It is safe for concurrent use.
 type source struct {
 	cfg *Config
-	// turn is held by the one allocation on the node that has rendered templates in memory, because they can take
-	// launch.MaxRendered bytes. Its holder must not wait for a server or a driver.
+	// turn lets only one allocation on the node keep rendered templates in memory at a time, because they can take
+	// launch.MaxRendered bytes. Don't wait for a server or a driver while holding it.
 	turn *semaphore.Weighted
 	// Secrets are cached so that the instance can restart while the servers are unreachable. They are only kept in
 	// memory.
@@ -148,7 +148,7 @@ func (s *source) RedactError(err error) error {
 		return err
 	}
 	var redacted driver.StartError
-	if original := (*driver.StartError)(nil); errors.As(err, &original) {
+	if original, ok := errors.AsType[*driver.StartError](err); ok {
 		redacted = *original
 	}
 	redacted.Err = errors.New(text)

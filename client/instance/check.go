@@ -100,8 +100,8 @@ func (a *State) probed(e Probed, p *Policy, now time.Time) {
 	starting := now.Before(time.UnixMilli(a.Status.StartedAt).Add(p.startPeriod(check, e.Failure)))
 	early := a.inFirstInterval(check, e.Began)
 	c.record(check, e.Failure, starting || early)
-	// Don't probe more often if other tasks wait for this one. They could otherwise start while a database only runs
-	// to set itself up.
+	// Probe more often in the first interval, unless other tasks wait for this one. A database may pass its check
+	// while it still sets itself up, and those tasks would then start too early.
 	if early && !p.HealthAwaited {
 		starting = true
 	}
@@ -121,8 +121,8 @@ func (a *State) probed(e Probed, p *Policy, now time.Time) {
 	}
 }
 
-// inFirstInterval reports whether a command ran before Docker would have run it. Those who write a check without a
-// start period rely on that time.
+// inFirstInterval reports whether an exec check ran within one interval of the instance's start. Docker doesn't probe
+// that early, so a check that was written for Docker may rely on this time instead of a start period.
 func (a *State) inFirstInterval(check *api.Check, began time.Time) bool {
 	return check.Type == api.CheckExec && check.RestartAfter == 0 &&
 		began.Before(time.UnixMilli(a.Status.StartedAt).Add(check.Interval))
@@ -223,7 +223,8 @@ func (a *State) dueChecks(p *Policy, now time.Time) (due []int, wake time.Time) 
 func probeJitter(id api.ID, check int, limit time.Duration) time.Duration {
 	// Fibonacci hashing gives consecutive IDs very different delays.
 	x := (uint64(id)<<4 + uint64(check) + 1) * 0x9e3779b97f4a7c15
-	return time.Duration(float64(x>>11) / (1 << 53) * float64(limit))
+	fraction := float64(x>>11) / (1 << 53) // The top 53 bits fit a float64 exactly, and give a value in [0, 1).
+	return time.Duration(fraction * float64(limit))
 }
 
 // nextProbe returns the time at which the check should run next. If the instance needs only one more passing result to

@@ -36,7 +36,8 @@ func (a *State) afterExit(x driver.Exit, p *Policy, now time.Time) {
 		return
 	}
 	byMachine := !x.OOM && (x.KilledBy != "" || a.Outage != OutageNone)
-	if oneOff := p.RunsOnce && a.Part == ""; byMachine && !oneOff { // A one-off job must not run twice.
+	oneOff := p.RunsOnce && a.Part == ""
+	if byMachine && !oneOff { // A one-off job must not run twice.
 		a.restartExcused(why, now.Add(excusedDelay))
 		return
 	}
@@ -135,5 +136,5 @@ func TextReason(code reason.Args1[string], text string) api.Reason {
 	return code.New(text)
 }
 
-// rounded drops the digits that nobody wants to read in a message.
+// rounded rounds a duration to milliseconds, for use in a message.
 func rounded(d time.Duration) time.Duration { return d.Round(time.Millisecond) }

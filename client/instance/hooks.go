@@ -84,8 +84,15 @@ func (a *State) isRemoved() bool { return a.Ended() && len(a.Old) == 0 && a.Busy
 
 // IsCleanedUp reports whether everything that belongs to a terminal allocation has been removed.
 func (a *State) IsCleanedUp() bool {
-	return len(a.Old) == 0 && a.Busy == OpNone &&
-		!slices.ContainsFunc(a.Hooks, func(h State) bool { return !h.isRemoved() })
+	if len(a.Old) > 0 || a.Busy != OpNone {
+		return false
+	}
+	for i := range a.Hooks {
+		if !a.Hooks[i].isRemoved() {
+			return false
+		}
+	}
+	return true
 }
 
 // syncHooks determines which hooks to start or stop and propagates hook failures to the allocation. It performs no I/O.
@@ -104,11 +111,20 @@ func (a *State) syncHooks(p *Policy, now time.Time, mayStart bool) {
 	a.stopHooks(now, mayStart)
 	a.addHooks(p, mayStart)
 	a.Hooks = slices.DeleteFunc(a.Hooks, func(h State) bool { return !a.currentHook(&h) && h.isRemoved() })
-	if a.Stage == StageCleanup && !slices.ContainsFunc(a.Hooks, func(h State) bool { return !h.Ended() }) {
+	if a.Stage == StageCleanup && a.allHooksEnded() {
 		a.finishCleanup()
 	}
 	a.reportHookProgress()
 	a.reportMissingImage()
+}
+
+func (a *State) allHooksEnded() bool {
+	for i := range a.Hooks {
+		if !a.Hooks[i].Ended() {
+			return false
+		}
+	}
+	return true
 }
 
 // mustKeepHook reports whether a finished hook's container must be kept. A prestart container is kept until the main
@@ -245,8 +261,8 @@ func (a *State) hooksToStart(mayStart bool) api.PartKind {
 // previousRunEnded reports whether all instances and hooks from previous runs have terminated, allowing the next run to
 // start.
 func (a *State) previousRunEnded() bool {
-	return !a.waitsForOld() &&
-		!slices.ContainsFunc(a.Hooks, func(h State) bool { return !a.currentHook(&h) && !h.Ended() })
+	leftFromPreviousRun := func(h State) bool { return !a.currentHook(&h) && !h.Ended() }
+	return !a.waitsForOld() && !slices.ContainsFunc(a.Hooks, leftFromPreviousRun)
 }
 
 // waitsForHooks reports whether the main instance is blocked on prestart hooks or on hooks from previous runs.

@@ -53,8 +53,8 @@ func (e ImageInspected) record(a *State, _ *Policy, _ time.Time) {
 	}
 }
 
-// inspectionTime returns when to ask for the image's check. The answer also proves that the container still runs,
-// which matters most at the end of a short min_healthy_time: a busy engine may take longer to report a crash.
+// inspectionTime returns when to ask for the image's check. The answer also proves that the container still runs.
+// That matters most at the end of a short min_healthy_time, because a busy engine may not have reported a crash yet.
 func (a *State) inspectionTime(p *Policy) time.Time {
 	return time.UnixMilli(a.Status.StartedAt).Add(min(p.MinHealthy, startInterval))
 }

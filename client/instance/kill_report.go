@@ -43,7 +43,7 @@ func (a *State) recordKill(cause api.Reason, now time.Time) {
 	}
 	a.Kills.Times++
 	a.Kills.Until = now.Add(killShown)
-	a.setStatus(func(*model.AllocationStatus) {})
+	a.setStatus(func(*model.AllocationStatus) {}) // setStatus adds a.Kills to the message.
 }
 
 // killExpiry returns when to remove the kill report from the status, or the zero time if it stays.
@@ -56,5 +56,5 @@ func (a *State) killExpiry() time.Time {
 
 func (a *State) forgetKills() {
 	a.Kills = killReport{}
-	a.setStatus(func(*model.AllocationStatus) {})
+	a.setStatus(func(*model.AllocationStatus) {}) // setStatus removes the report from the message.
 }

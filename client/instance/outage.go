@@ -52,7 +52,8 @@ const (
 	machineRetry = 5 * time.Second
 	// faultDelay limits the backoff on a machine with a fault, so that an instance is back soon after the repair.
 	faultDelay = 15 * time.Second
-	// maxFaultyRuns is enough to tell the fault from an ordinary crash. There may be no other node to go to.
+	// maxFaultyRuns is the number of quick crashes in a row after which the machine's fault gets the blame. One crash
+	// is not enough, because it may be an ordinary one, and there may be no other node to go to.
 	maxFaultyRuns = 3
 	// clockSlack allows for an engine that has a clock of its own.
 	clockSlack = 10 * time.Second
@@ -66,7 +67,7 @@ func (a *State) setEngineDown(down bool) {
 	case !a.mayAnswer():
 		a.setOutage(OutageSilent)
 	case a.Outage == OutageNone:
-		a.setOutage(OutageAnswering) // It stays in rotation until the client has looked.
+		a.setOutage(OutageAnswering) // The instance stays in rotation until the first Sighted event.
 	}
 	for i := range a.Hooks {
 		a.Hooks[i].Outage = a.Outage
@@ -170,16 +171,19 @@ func (a *State) retryStart(err error, now time.Time) {
 	a.setStatus(func(s *model.AllocationStatus) { s.Message = reason.StartFailed.New(err) })
 }
 
-// countFaultyRun hands the allocation back if its program keeps crashing on a machine with a fault. Docker can start a
-// container in the blocks that are reserved for root, and leave it to the program to fail.
+// countFaultyRun hands the allocation back to the servers if its program keeps crashing on a machine with a fault. On a
+// full disk, the start can succeed, because Docker may use the blocks that are reserved for root. The program then
+// fails.
 func (a *State) countFaultyRun(why api.Reason, short bool, p *Policy, now time.Time) {
 	if a.StartFault == "" || !short {
 		a.faultyRuns = 0
 		return
 	}
 	a.faultyRuns++
-	if restarts := a.Stage == StagePending && a.Part == ""; restarts && a.faultyRuns >= maxFaultyRuns {
-		CannotStart{Ref: a.Ref(), Reason: reason.Join(why, reason.Driver.New(a.StartFault))}.apply(a, p, now)
+	restarts := a.Stage == StagePending && a.Part == ""
+	if restarts && a.faultyRuns >= maxFaultyRuns {
+		event := CannotStart{Ref: a.Ref(), Reason: reason.Join(why, reason.Driver.New(a.StartFault))}
+		event.apply(a, p, now)
 	}
 }
 
@@ -203,11 +207,12 @@ func (e CannotStart) apply(a *State, p *Policy, now time.Time) {
 	}
 	handedBack := a.Stage == StageCleanup && a.Status.Failure == model.FailureEngine
 	mayBeSkipped := p.MayOverlap() || handedBack
-	if m.Kind == api.KindPoststop && mayBeSkipped { // It would keep the allocation from ending.
+	if m.Kind == api.KindPoststop && mayBeSkipped { // Skip the hook, or the allocation could never end.
 		a.stepHook(HookEvent{Ref: e.Ref, Event: Stop{Reason: e.Reason}}, p, now)
 		return
 	}
-	if !slices.Contains([]Stage{StagePending, StageStarting, StageRunning}, a.Stage) || !a.mayStartElsewhere(p) {
+	active := slices.Contains([]Stage{StagePending, StageStarting, StageRunning}, a.Stage)
+	if !active || !a.mayStartElsewhere(p) {
 		return
 	}
 	if m.Part != "" {

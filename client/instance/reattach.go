@@ -104,11 +104,12 @@ func (a *State) adoptInstance(in *driver.Instance, p *Policy, now time.Time) {
 		a.Version = in.Version
 	}
 	a.Instance, a.StartedVersion = in.Handle, in.Version
-	// An earlier agent may have found it unstarted.
+	// The instance is in Old if an earlier agent found it unstarted and retired it.
 	a.Old = slices.DeleteFunc(slices.Clone(a.Old), func(h driver.Handle) bool { return h == in.Handle })
 	mayStartAgain := p != nil && (!p.RunsOnce || a.Part != "") // A one-off job must not run twice.
 	if in.Unstarted && mayStartAgain {
-		// The engine may still finish this start, so the next attempt waits for the removal. It is no restart.
+		// The engine may still finish this start, so the next attempt waits for the removal. That attempt doesn't count
+		// as a restart.
 		a.retire()
 		a.Stage, a.Replacing = StagePending, true
 		a.setStatus(func(s *model.AllocationStatus) {

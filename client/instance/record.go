@@ -112,7 +112,7 @@ type Sighting struct{ Next time.Time }
 
 func (e Sighting) record(a *State, _ *Policy, _ time.Time) { a.SightAt = e.Next }
 
-// Announced means that the log says whether the allocation starts without a server.
+// Announced means that the runner has logged whether the allocation starts without a server.
 type Announced struct{}
 
 func (Announced) record(a *State, _ *Policy, _ time.Time) { a.Announced = true }

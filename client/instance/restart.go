@@ -35,7 +35,9 @@ func (a *State) scheduleRestart(p *Policy, r restartRequest, now time.Time) (why
 			return r.reason, false
 		}
 	}
-	if a.StartFault != "" && restart.Attempts < 0 { // Limited attempts would only run out sooner.
+	// Shorten the backoff only if the attempts are unlimited. Limited ones would just run out sooner.
+	unlimited := restart.Attempts < 0
+	if a.StartFault != "" && unlimited {
 		restart.MaxDelay = min(restart.MaxDelay, faultDelay)
 	}
 	var delay time.Duration
@@ -93,7 +95,8 @@ func nextRestart(
 	if useMaxDelay {
 		delay = longest
 	}
-	if p.Attempts >= 0 && t.Used >= p.Attempts {
+	limited := p.Attempts >= 0
+	if limited && t.Used >= p.Attempts {
 		if p.Mode == api.RestartFail {
 			return t, 0, false
 		}

@@ -34,7 +34,8 @@ func (ShuttingDown) apply(a *State, p *Policy, now time.Time) {
 	}
 	a.RemoveAt = now.Add(delay)
 	a.restartRunning(reason.NodeStopping.New())
-	a.recordKill(reason.NodeShutdown.New(), now) // The servers may not hear of it before the next run.
+	// The servers may not get a status before the next run. A kill report keeps the cause in later messages.
+	a.recordKill(reason.NodeShutdown.New(), now)
 }
 
 func (a *State) runsPrestart() bool {

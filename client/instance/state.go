@@ -119,7 +119,7 @@ type transient struct {
 	Busy       Op        // the driver call in flight
 	Queued     bool      // Queued is true while a driver call is held back by the concurrency limit.
 	Counting   bool      // a connection count is in flight
-	Announced  bool      // the log says whether the allocation starts without a server
+	Announced  bool      // the runner has logged whether the allocation starts without a server
 	Refusals   uint32    // how many starts in a row the machine has made fail
 	StartFault string    // see Starting.Fault
 	faultyRuns uint8     // see countFaultyRun

@@ -45,7 +45,9 @@ func Environment(a *instance.State, t *api.Task, n *api.Node, id string) map[str
 	}
 	for _, b := range a.Ports {
 		address := NodeAddress(n, t.Driver)
-		if port, _ := t.Port(b.Label); n.Network.Address.IsValid() && !port.IsPublic() {
+		port, _ := t.Port(b.Label)
+		usesPrivateNetwork := n.Network.Address.IsValid() && !port.IsPublic()
+		if usesPrivateNetwork {
 			address = n.PortAddress()
 		}
 		label := api.VariableName(b.Label)
@@ -57,29 +59,32 @@ func Environment(a *instance.State, t *api.Task, n *api.Node, id string) map[str
 	if a.SlotAddress != "" {
 		env[api.AddressVariable] = a.SlotAddress
 	}
-	devices := map[string]string{} // comma-separated IDs
+	deviceIDs := map[string][]string{} // by variable name
 	for _, d := range a.Devices {
 		name := "CUBE_DEVICE_" + strings.ToUpper(api.VariableName(d.Type))
-		devices[name] = strings.TrimPrefix(devices[name]+","+d.ID, ",")
+		deviceIDs[name] = append(deviceIDs[name], d.ID)
 		env[name+"_SHARE"] = api.FormatShare(d.Share)
 	}
+	seesHostFiles := api.TraitsOf(t.Driver).HostFiles
 	for i := range t.Volumes {
 		path := t.Volumes[i].Destination
-		if v := n.Volume(t.Volumes[i].Source); v != nil && api.TraitsOf(t.Driver).HostFiles {
+		if v := n.Volume(t.Volumes[i].Source); v != nil && seesHostFiles {
 			path = v.Path
 		}
 		env["CUBE_VOLUME_"+api.VolumeKey(t.Volumes[i].Name)] = path
 	}
 	for _, m := range t.SharedMounts {
 		path := m.Destination
-		if d := n.SharedDirectory(m.Source); d != nil && api.TraitsOf(t.Driver).HostFiles {
+		if d := n.SharedDirectory(m.Source); d != nil && seesHostFiles {
 			path = d.Path
 		}
 		env["CUBE_VOLUME_"+api.VolumeKey(m.Name)] = path
 	}
 	// Set the device IDs last so that they take precedence if variable names collide. For example, CUBE_DEVICE_X_SHARE
 	// could refer to the share for device type "x" or to the IDs for type "x-share".
-	maps.Copy(env, devices)
+	for name, ids := range deviceIDs {
+		env[name] = strings.Join(ids, ",")
+	}
 	return env
 }
 

@@ -54,7 +54,7 @@ type Placement struct {
 	ID         string // the user-facing allocation ID
 	Dir        string // the allocation directory
 	SecretsDir string // secrets directory as seen by the instance; "" if there is none
-	// env, if set, is the task's own environment with all secrets and variables interpolated.
+	// Env, if set, is the task's own environment with all secrets and variables interpolated.
 	Env map[string]string
 }
 
@@ -118,8 +118,8 @@ func Configure(j *api.Job, a *instance.State, t *api.Task, p Placement) (*driver
 	}
 	if len(i.Unknown) > 0 {
 		slices.Sort(i.Unknown)
-		return nil, fmt.Errorf("unknown variables on node %s: ${%s}", n.Name, strings.Join(slices.Compact(i.Unknown),
-			"}, ${"))
+		names := strings.Join(slices.Compact(i.Unknown), "}, ${")
+		return nil, fmt.Errorf("unknown variables on node %s: ${%s}", n.Name, names)
 	}
 	return c, nil
 }
@@ -192,7 +192,7 @@ func driverVolumes(j *api.Job, t *api.Task, n *api.Node) ([]driver.Volume, error
 		}
 		configured := n.Volume(v.Source).Made == nil
 		subpath := v.MountedPath()
-		if configured && subpath != "" { // It would go around the checks of the host's paths.
+		if configured && subpath != "" { // A subpath would bypass the checks of the host's paths.
 			return nil, fmt.Errorf("volume %s comes from the node's configuration, so it can't have a subpath", v.Source)
 		}
 		written := slices.ContainsFunc(j.ForSlot(v.Slot).Tasks, func(t *api.Task) bool { return t.Writes(v.Source) })

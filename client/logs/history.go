@@ -32,8 +32,8 @@ const (
 	maxSearches   = 8 // at once; each uses at most one core
 	// A removal waits copyWait for the copy. It is then postponed, so that the next start can go first.
 	copyWait = 250 * time.Millisecond
-	// patientCopyWait applies if no start is waiting, or if the start can't go first. In the second case, the
-	// container is then removed, and the copy continues with the files that are open.
+	// patientCopyWait replaces copyWait if the allocation has ended, or if the removal can't be postponed. Such a
+	// removal goes ahead after the wait, and the copy continues with the files that it has open.
 	patientCopyWait = 5 * time.Second
 )
 
@@ -144,7 +144,8 @@ func (h *History) copy(r *runner.Loop, old driver.Handle, c logstore.Container, 
 	h.unwatch(old)
 	r.Go(func(*runner.Handle) {
 		defer close(done)
-		if namespace := api.RootNamespaceOf(c.Job); !urgent {
+		if !urgent {
+			namespace := api.RootNamespaceOf(c.Job)
 			if h.copiers.Wait(ctx, namespace, share.Soft(maxCopies)) != nil {
 				return
 			}
@@ -231,7 +232,8 @@ func (h *History) Sweep(ctx context.Context, purged func(context.Context, []stri
 	}
 }
 
-// purge also deletes the last lines that ended allocations have in their own directories.
+// purge deletes the logs of purged jobs. That includes the last lines that ended allocations keep in their own
+// directories. For each job name, before has the create index below which the job is purged.
 func (h *History) purge(ctx context.Context, before map[string]uint64) {
 	var dirs []string
 	err := h.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) {

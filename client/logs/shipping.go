@@ -71,7 +71,8 @@ func (s *Shipping) Enable(enabled bool) {
 
 // updateShipper applies the settings in s. The caller must hold mu.
 func (s *Shipping) updateShipper() {
-	current, wanted := s.shipper.Load(), s.enabled && s.target != nil
+	current := s.shipper.Load()
+	wanted := s.enabled && s.target != nil
 	switch {
 	case wanted && current != nil:
 		current.SetTarget(s.target)

@@ -80,7 +80,7 @@ func (h *History) watchRunning(r *runner.Loop) map[driver.Handle]bool {
 	return running
 }
 
-// unwatch also interrupts a copy, so that the last one needn't wait for it.
+// unwatch stops watching a container. It interrupts a copy in progress, so that the final copy needn't wait for it.
 func (h *History) unwatch(handle driver.Handle) {
 	if w := h.watched[handle]; w != nil {
 		w.cancel()

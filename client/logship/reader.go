@@ -170,7 +170,8 @@ func (r *reader) eachRecord(
 		return ignoreNotFound(err)
 	}
 	defer log.Close()
-	for records := transcript.NewReader(log); ; {
+	records := transcript.NewReader(log)
+	for {
 		record, err := records.Next()
 		if errors.Is(err, io.EOF) {
 			return nil

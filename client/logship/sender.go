@@ -143,7 +143,9 @@ func (s *sender) flush(ctx context.Context) {
 	for _, e := range rest {
 		s.addToBacklog(e)
 	}
-	if job := rest[0].source.job; !slices.ContainsFunc(rest, func(e entry) bool { return e.source.job != job }) {
+	job := rest[0].source.job
+	hasOtherJobs := slices.ContainsFunc(rest, func(e entry) bool { return e.source.job != job })
+	if !hasOtherJobs { // Otherwise, it is not known yet which job the receiver limits.
 		s.postpone(job, limited)
 	}
 	s.retryBacklogs(ctx)

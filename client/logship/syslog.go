@@ -108,7 +108,8 @@ func writeSyslog(w *bufio.Writer, l line) {
 		priority, l.at.UTC().Format("2006-01-02T15:04:05.000000Z"), syslogField(from.Node, 255),
 		syslogField(from.Job, 48), l.stream, syslogElement, syslogValue(from.Namespace), syslogValue(from.Job),
 		syslogValue(from.Task), from.Slot, syslogValue(from.Instance), part)
-	for text := l.text; ; {
+	text := l.text
+	for {
 		first, rest := cutText(text, maxSyslogMessage-len(header))
 		fmt.Fprintf(w, "%d %s%s", len(header)+len(first), header, first)
 		text = rest

@@ -42,7 +42,8 @@ type lineReader struct {
 	err     error
 }
 
-// open returns the lines after a position. It waits for the first, by when the driver has the log open.
+// open returns the lines after a position. It waits for the first line, so the driver has the log open when it
+// returns.
 func (c *Container) open(ctx context.Context, from position, toEnd bool) (*lineReader, error) {
 	body, err := c.Records(ctx)
 	if err != nil {
@@ -149,7 +150,8 @@ func (r *lineReader) add(record transcript.Record) {
 		r.endLine(line)
 	}
 	if len(*line) == 0 {
-		*line = append(append(*line, api.FormatLogTime(record.At)...), ' ', byte(record.Stream), ' ')
+		*line = append(*line, api.FormatLogTime(record.At)...)
+		*line = append(*line, ' ', byte(record.Stream), ' ')
 	}
 	*line = append(*line, bytes.TrimSuffix(record.Text, []byte("\n"))...)
 	if record.Whole() {
@@ -167,7 +169,7 @@ func (r *lineReader) endLine(line *[]byte) {
 	if len(*line) == 0 {
 		return
 	}
-	began, _ := api.CutLogTime(string((*line)[:streamAt])) // That may have been in an earlier file.
+	began, _ := api.CutLogTime(string((*line)[:streamAt])) // The line may have begun in an earlier file.
 	r.include(began)
 	r.ready.Write(append(*line, '\n'))
 	*line = (*line)[:0]

@@ -125,7 +125,8 @@ func (s *Store) positionAfter(f *file) (p position) {
 	in, err := os.Open(s.pathOf(f))
 	if err == nil {
 		defer in.Close()
-		err = json.NewDecoder(io.NewSectionReader(in, f.Trailer+frameStart, f.bytes)).Decode(&p)
+		trailer := io.NewSectionReader(in, f.Trailer+frameStart, f.bytes)
+		err = json.NewDecoder(trailer).Decode(&p)
 	}
 	if err != nil { // No record has this position, so the reader goes by time and reports a gap.
 		return position{Record: recordID{Time: -1}, Count: 1, Latest: f.Last}

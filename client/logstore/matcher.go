@@ -27,8 +27,11 @@ type matcher struct {
 func (m *matcher) addBlock(block []byte, scratch *[]byte) {
 	x := m.search
 	plain := logmerge.StripColors(block)
-	lines, mayMatch := x.pattern.candidates(plain, scratch), true
-	if x.Context > 0 || len(plain) < len(block) { // The candidates lack their neighbors or their colors.
+	lines := x.pattern.candidates(plain, scratch)
+	mayMatch := true
+	if x.Context > 0 || len(plain) < len(block) {
+		// The candidates lack their neighbors or their colors, so go through all lines. Only note whether there is any
+		// candidate.
 		mayMatch = false
 		for range lines {
 			mayMatch = true

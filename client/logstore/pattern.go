@@ -112,8 +112,9 @@ func (p *pattern) candidates(block []byte, scratch *[]byte) iter.Seq[[]byte] {
 		haystack = *scratch
 	}
 	return func(yield func([]byte) bool) {
-		next := slices.Repeat([]int{-1}, len(p.needles)) // where each needle occurs
-		for from := 0; ; {
+		next := slices.Repeat([]int{-1}, len(p.needles)) // where each needle occurs next; len(block) if nowhere
+		from := 0
+		for {
 			for i, needle := range p.needles {
 				if next[i] < from {
 					before, _, _ := bytes.Cut(haystack[from:], needle)
@@ -125,7 +126,8 @@ func (p *pattern) candidates(block []byte, scratch *[]byte) iter.Seq[[]byte] {
 				return
 			}
 			from = at + bytes.IndexByte(block[at:], '\n') + 1
-			if !yield(block[bytes.LastIndexByte(block[:at], '\n')+1 : from]) {
+			lineStart := bytes.LastIndexByte(block[:at], '\n') + 1
+			if !yield(block[lineStart:from]) {
 				return
 			}
 		}

@@ -28,7 +28,7 @@ type search struct {
 	store        *Store
 	pattern      *pattern
 	since, until string     // see api.FormatLogTime
-	idle         []*scanner // A cron job has thousands of small files.
+	idle         []*scanner // kept for reuse, because a cron job has thousands of small files
 }
 
 // scanner has the memory for reading one log.
@@ -154,7 +154,8 @@ func (x *search) selects(s *Source) bool {
 }
 
 func (x *search) read(ctx context.Context, s *section, out *matcher) error {
-	for files, last := s.files, s.previous; ; {
+	files, last := s.files, s.previous
+	for {
 		for _, f := range files {
 			if out.stopped || ctx.Err() != nil {
 				return ctx.Err()

@@ -76,14 +76,14 @@ func (s *Store) SetLimits(l Limits) {
 	s.limits.Store(&Limits{Age: cmp.Or(l.Age, 7*24*time.Hour), Bytes: cmp.Or(l.Bytes, 1<<30)})
 }
 
-// lock also loads the index, and deletes what a crash has left unfinished.
+// lock locks s.mu. The first call also loads the index, and deletes what a crash has left unfinished.
 func (s *Store) lock() {
 	s.mu.Lock()
 	if s.jobs != nil {
 		return
 	}
 	s.jobs = map[string]*jobLogs{}
-	entries, _ := os.ReadDir(s.dir) // The first copy creates it.
+	entries, _ := os.ReadDir(s.dir) // The directory is missing until the first copy.
 	for _, e := range entries {
 		if name, err := url.PathUnescape(e.Name()); err == nil && e.IsDir() {
 			s.load(name)
@@ -244,7 +244,11 @@ func (s *Store) Free(bytes int64) error {
 
 func (s *Store) shrink(limit int64, why cause) (err error) {
 	changed := map[string]bool{}
-	for name, total := s.largest(); total > limit; name, total = s.largest() {
+	for {
+		name, total := s.largest()
+		if total <= limit {
+			break
+		}
 		err = cmp.Or(s.dropOldest(s.jobs[name], why), err)
 		changed[name] = true
 	}
@@ -262,8 +266,13 @@ func (s *Store) largest() (job string, total int64) {
 		total += j.bytes
 	}
 	for name, j := range s.jobs {
-		if job == "" || cmp.Or(namespaces[api.RootNamespaceOf(name)]-namespaces[api.RootNamespaceOf(job)],
-			j.bytes-s.jobs[job].bytes) > 0 {
+		if job == "" {
+			job = name
+			continue
+		}
+		byNamespace := cmp.Compare(namespaces[api.RootNamespaceOf(name)], namespaces[api.RootNamespaceOf(job)])
+		byJob := cmp.Compare(j.bytes, s.jobs[job].bytes)
+		if cmp.Or(byNamespace, byJob) > 0 {
 			job = name
 		}
 	}

@@ -62,7 +62,9 @@ func (d *Dir) checkRoom(n int64) error {
 	if n <= 0 {
 		return nil
 	}
-	if limit := max(d.owner.Memory, api.MinMemory) << 20 / 2; d.usage.bytes+n > limit {
+	reservedBytes := max(d.owner.Memory, api.MinMemory) << 20
+	limit := reservedBytes / 2
+	if d.usage.bytes+n > limit {
 		return fmt.Errorf("%w (%s): reserve more memory, or make them smaller", ErrTooLarge, api.FormatBytes(limit))
 	}
 	used := n
@@ -70,7 +72,7 @@ func (d *Dir) checkRoom(n int64) error {
 		used += u.bytes
 	}
 	free, err := d.store.free(d.path)
-	// Only half of the space is on offer, because Docker and systemd fail without room in /run.
+	// Leave at least as much free as the files use, because Docker and systemd fail without room in /run.
 	if err == nil && used > free-n {
 		return fmt.Errorf("the node has no room for more templates and secret files (%s in use, %s free)",
 			api.FormatBytes(used-n), api.FormatBytes(free))

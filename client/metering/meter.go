@@ -130,8 +130,8 @@ func (m *meter) record(k driver.Key, now driver.Usage) {
 			return
 		}
 		s.usage = &api.Usage{
-			CPU:    max(0, int64((now.CPU-before.CPU)*1000/span)),
-			Memory: (now.Memory + 1<<20 - 1) >> 20,
+			CPU:    max(0, int64((now.CPU-before.CPU)*1000/span)), // thousandths of a core
+			Memory: (now.Memory + 1<<20 - 1) >> 20,                // MiB, rounded up
 			At:     now.At,
 		}
 	}

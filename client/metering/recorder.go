@@ -71,7 +71,8 @@ func (r *recorder) watchPeaks(ctx context.Context, containers []recordedContaine
 	}
 }
 
-// measureInterval returns the containers that are new, or whose memory has grown by a fiftieth of its limit.
+// measureInterval adds the final measurements of an interval. It returns the containers that are new, or whose memory
+// has grown by a fiftieth of its limit.
 func (s *Service) measureInterval(ctx context.Context) (growing []recordedContainer) {
 	r := &s.recorder
 	if load, err := s.cfg.Machine.Load(s.cfg.DataDir); err == nil {
@@ -89,7 +90,7 @@ func (s *Service) measureInterval(ctx context.Context) (growing []recordedContai
 		}
 	}
 	var containers []recordedContainer
-	if s.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) { containers = recordedContainers(r) }) != nil {
+	if err := s.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) { containers = recordedContainers(r) }); err != nil {
 		return nil
 	}
 	usage := readContainers(ctx, containers)
@@ -107,8 +108,8 @@ func (s *Service) measureInterval(ctx context.Context) (growing []recordedContai
 			p.Memory = p.MemoryPeak
 		}
 		r.add(container.key, p)
-		scale := cmp.Or(container.resources.MemoryLimit(), api.DefaultMemoryMax)
-		if !known || now.Memory-before.Memory > scale<<20/50 {
+		limitBytes := cmp.Or(container.resources.MemoryLimit(), api.DefaultMemoryMax) << 20
+		if !known || now.Memory-before.Memory > limitBytes/50 {
 			growing = append(growing, container)
 		}
 	}

@@ -73,9 +73,11 @@ func (s *Service) Usage(ctx context.Context, allocations []api.ID) ([]model.Allo
 		if u == nil {
 			continue
 		}
-		if !u.At.IsZero() || len(u.Checks)+len(u.Parts) > 0 {
+		measured := !u.At.IsZero()
+		hasStatuses := len(u.Checks) > 0 || len(u.Parts) > 0
+		if measured || hasStatuses {
 			all = append(all, *u)
-			delete(found, id)
+			delete(found, id) // Report an ID only once, even if it was requested twice.
 		}
 	}
 	return all, nil

@@ -136,7 +136,7 @@ func (p *packer) firstName(name string, stat *syscall.Stat_t) string {
 		return first
 	}
 	p.links[key] = name
-	p.linkBytes += 48 + len(name)
+	p.linkBytes += 48 + len(name) // an estimate of the map entry's size
 	return ""
 }
 
@@ -155,7 +155,8 @@ func (p *packer) writeEntry(name string, info fs.FileInfo, stat *syscall.Stat_t)
 		Format: tar.FormatPAX, Name: name, Mode: int64(stat.Mode & 0o7777), ModTime: info.ModTime(),
 		Uid: int(stat.Uid), Gid: int(stat.Gid), PAXRecords: map[string]string{},
 	}
-	if stat.Blocks*512 < stat.Size {
+	hasHoles := stat.Blocks*512 < stat.Size // stat(2) counts blocks of 512 bytes.
+	if hasHoles {
 		h.PAXRecords[recordSparse] = "yes"
 	}
 	if err := p.addAttributes(h); err != nil {

@@ -177,7 +177,7 @@ func (u *unpacker) createEntry(h *tar.Header) error {
 func (u *unpacker) rememberDir(name string, h *tar.Header) {
 	u.dirs[name] = h
 	u.order = append(u.order, name)
-	u.dirBytes += 256 + len(h.Name)
+	u.dirBytes += 256 + len(h.Name) // The numbers are estimates of the fixed sizes.
 	for key, value := range h.PAXRecords {
 		u.dirBytes += 32 + len(key) + len(value)
 	}

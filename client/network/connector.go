@@ -84,8 +84,8 @@ func (c *Connector) attach(ctx context.Context, d driver.Driver, cfg *driver.Con
 	return settled, err
 }
 
-// Borrow returns a function that connects with a task's rights: from a network like that of a sandbox, so that
-// the firewall judges it. The network lasts until release.
+// Borrow returns a function that dials with a task's rights. It dials from a network like that of a sandbox, so that
+// the task's firewall rules apply. The network lasts until the caller calls release.
 func (c *Connector) Borrow(ctx context.Context, r *launch.Request, t *api.Task,
 ) (dial artifact.Dial, release func(), err error) {
 	direct := func(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
@@ -131,8 +131,9 @@ func needsRules(driver string, ports []api.PortBinding) bool {
 
 // program is an instance for which needsRules holds.
 type program struct {
-	member  driver.Member
-	sandbox driver.Sandboxer // knows the member instead, but uses the disk, so the runner must not ask it
+	member driver.Member
+	// sandbox, if set, provides the member instead. It reads the disk, so don't call it on the runner's goroutine.
+	sandbox driver.Sandboxer
 	handle  driver.Handle
 }
 
@@ -190,7 +191,8 @@ func (c *Connector) programs(r *runner.Loop) (programs []program) {
 			continue
 		}
 		switch {
-		case a.Busy() == instance.OpStart: // This keeps an attached member, but closes no port that Attach has refused.
+		case a.Busy() == instance.OpStart:
+			// List only the key. That keeps an attached member, but closes no port that Attach has refused.
 			programs = append(programs, program{member: driver.Member{Key: a.Key()}})
 		case a.HasInstance():
 			task := cmp.Or(r.Task(a), &api.Task{})

@@ -10,7 +10,8 @@ import (
 )
 
 // The kernel only kills once it can free nothing at all. Before that, it drops the code of running programs and reads
-// it again, which can keep a machine from answering for many minutes. Both limits must be passed to count as that.
+// it again, which can keep a machine from answering for many minutes. The machine counts as thrashing if it is past
+// both of the following limits.
 const (
 	maxScarceKiB = 128 << 10 // of memory and swap together, or a twentieth of the memory if that is less
 	minStall     = 10        // percent of the last ten seconds in which programs waited for memory
@@ -30,7 +31,8 @@ func (g *thrashingGuard) check() {
 	if time.Now().Before(g.next) || !g.thrashing() {
 		return
 	}
-	_ = os.WriteFile(filepath.Join(g.proc, "sysrq-trigger"), []byte("f"), 0o600) // Otherwise, it is up to the kernel.
+	// "f" calls the OOM killer. If the write fails, the kernel still kills when it runs out of memory.
+	_ = os.WriteFile(filepath.Join(g.proc, "sysrq-trigger"), []byte("f"), 0o600)
 	g.next = time.Now().Add(killPause)
 }
 

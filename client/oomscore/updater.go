@@ -66,11 +66,14 @@ func (u *Updater) Run(ctx context.Context) {
 			case <-ctx.Done():
 			}
 		}
-		if !signal.Pause(ctx, interval) ||
-			u.runner.PostAndWait(ctx, func(r *runner.Loop) { refresh(r, known) }) != nil {
+		if !signal.Pause(ctx, interval) {
 			return
 		}
-		capacities, exceeded := map[string]int64{}, false
+		if err := u.runner.PostAndWait(ctx, func(r *runner.Loop) { refresh(r, known) }); err != nil {
+			return
+		}
+		capacities := map[string]int64{}
+		exceeded := false
 		for h, c := range known {
 			if !c.finding.Swap(true) { // An engine is slowest when memory is short, so don't wait for it.
 				lookups.Go(func() { c.find(ctx, h) })

@@ -17,8 +17,8 @@ import (
 // only have to commit one status instead of two.
 const startingDelay = 250 * time.Millisecond
 
-// leavingDelay is how long a busy server isn't told that an instance is leaving the rotation, which that server has
-// asked for. An instance without connections has stopped by then.
+// leavingDelay is how long a "leaving rotation" status is held back from a busy server. The servers asked for the stop,
+// so the status tells them little. An instance without connections has stopped by then.
 const leavingDelay = 3 * time.Second
 
 // maxReport is the maximum number of statuses in a report.

@@ -98,7 +98,8 @@ func (m *Manager) PauseWriters(ctx context.Context, abort context.CancelCauseFun
 	p := &volumePause{Writers: Writers{Owner: m.cfg.Drivers.Owner(), Limit: limit}, volume: volume, abort: abort,
 		resumed: make(chan struct{})}
 	paused, release := make(chan struct{}), make(chan struct{})
-	for deadline := time.Now().Add(settleTimeout); ; {
+	deadline := time.Now().Add(settleTimeout)
+	for {
 		var unsettled error
 		err := m.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) {
 			unsettled = m.findWriters(r, p)
@@ -192,12 +193,15 @@ func (m *Manager) runPause(ctx, running context.Context, p *volumePause,
 	case <-ctx.Done():
 	}
 	limit.Stop()
-	for again := true; again; again = signal.Pause(running, resumeRetry) {
+	for {
 		err := p.each(context.WithoutCancel(ctx), driver.Pauser.Resume)
 		if err == nil {
 			return
 		}
 		m.cfg.Log.Error("failed to resume instances after a backup, retrying", "volume", p.volume, "error", err)
+		if !signal.Pause(running, resumeRetry) {
+			return
+		}
 	}
 }
 

@@ -29,7 +29,8 @@ type Collector struct {
 
 // Run blocks until ctx is done.
 func (c Collector) Run(ctx context.Context) {
-	for due := time.Now().Add(interval); signal.Pause(ctx, shortInterval); {
+	due := time.Now().Add(interval)
+	for signal.Pause(ctx, shortInterval) {
 		if time.Now().Before(due) && c.Node().HasRoomForPreviews() {
 			continue
 		}

@@ -76,7 +76,8 @@ func (p *Prober) probe(r *runner.Loop, a *instance.Allocation, check int) {
 	c := new(policy.Checks[q.check])
 	if len(task.SensitiveValues) > 0 && slices.Contains(c.Command, api.RedactedValue) {
 		values := p.cfg.SensitiveValues(r, a.ID())
-		if values == nil { // The agent has restarted. That it can't run the check says nothing about the instance.
+		if values == nil {
+			// The agent has restarted and has not fetched the values yet. Don't count that as a failed check.
 			p.retryLater(r, q)
 			return
 		}
@@ -222,7 +223,8 @@ func (p *Prober) probeTarget(r *runner.Loop, a *instance.Allocation, c *api.Chec
 	return t
 }
 
-// loopbackDialer connects from within a rehearsal's container, which has no other interface. It is nil for others.
+// loopbackDialer connects from within a rehearsal's container, which only has a loopback interface. It
+// returns nil for all other allocations.
 func loopbackDialer(r *runner.Loop, a *instance.Allocation, b api.PortBinding) func(context.Context) (net.Conn, error) {
 	d, ok := r.Driver(a).(driver.PortDialer)
 	if !ok || r.Job(a).Rehearsal() == nil {

@@ -11,7 +11,8 @@ import (
 
 // ApplyAssignments applies the assignments and job specs returned by a poll.
 func (r *Loop) ApplyAssignments(assignments []model.Assignment, specs []rpc.JobSpec) {
-	// New allocations find their job in place. Only older ones can be waiting for a version, or leave one behind.
+	// The specs are stored first, so a new allocation never waits for one. Only an older allocation can be waiting for
+	// a job version, or stop using one.
 	concernsOlder := slices.ContainsFunc(assignments, func(w model.Assignment) bool { return r.allocs[w.ID] != nil })
 	arrived := make(map[string]bool, len(specs))
 	for i := range specs {

@@ -29,8 +29,8 @@ type slotVersion struct {
 type blame struct {
 	slot   slotVersion
 	driver api.DriverInfo
-	// low is a disk on which a large image may not fit. The node is still healthy, and can get the slot again. So that
-	// excuse only counts once.
+	// low is a disk on which a large image may not fit. The node is still healthy, so it can get the slot again.
+	// The disk is therefore blamed only once for each slot and version; see Loop.tooLarge.
 	low *api.LowDisk
 }
 
@@ -54,10 +54,11 @@ func (b blame) fault() string {
 }
 
 func (b blame) lackedRoom(err error) bool {
-	return b.low != nil && strings.Contains(err.Error(), syscall.ENOSPC.Error()) // Engines send text.
+	return b.low != nil && strings.Contains(err.Error(), syscall.ENOSPC.Error()) // An engine's error is only text.
 }
 
-// startFailed doesn't look at the error if the disk was full, because that shows in many ways.
+// startFailed returns the event for a failed start. If the disk was full, it blames the machine for any error, because
+// a full disk causes many different ones.
 func (b blame) startFailed(err error) instance.Event {
 	var cause string
 	switch {
@@ -80,7 +81,8 @@ func (r *Loop) afterStart(t *turn, result instance.Event, b blame) {
 		return
 	}
 	r.cfg.Node.RefreshSoon()
-	// Until the node is unhealthy, a replacement could be placed here again, which must not become a busy loop.
+	// Hand the allocation back at once only if the node reports a fault. Otherwise, its replacement could be placed
+	// here again, in a busy loop.
 	atOnce := r.cfg.Node.Describe().Drivers[t.driver.Name()].Fault != ""
 	if b.lackedRoom(failure.Err) {
 		r.tooLarge[b.slot] = true

@@ -23,7 +23,7 @@ func (r *Loop) advanceAll() {
 	for len(r.dirty) > 0 || r.wakeQueued() {
 		for i := 0; i < len(r.dirty); i++ { // The list can grow while we iterate.
 			if i+1 < len(r.dirty) && r.dirty[i+1] == r.dirty[i] {
-				continue // Several events in a row need only one look.
+				continue // Advance an allocation only once for several events in a row.
 			}
 			if a := r.allocs[r.dirty[i]]; a != nil {
 				r.advance(a)

@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	// pingInterval is how often a working engine is asked. A failed start or check asks at once.
+	// pingInterval is how often a working engine is pinged. A failed start or check pings it at once.
 	pingInterval = 5 * time.Second
-	// pingTimeout tells a hung engine from one that is busy starting dozens of containers.
+	// pingTimeout is long enough for an engine that is busy starting dozens of containers.
 	pingTimeout = 10 * time.Second
 	// slowPingTimeout applies during an outage, and to an engine whose latest answer took longer than slowPing. An
 	// engine that answers late is alive.
@@ -141,7 +141,8 @@ func (r *Loop) endOutage(d *managedDriver, found []driver.Instance, at time.Time
 	r.cfg.Node.SetOutage(d.Name(), nil)
 }
 
-// advanceOutage looks for an instance whose engine is down. Its checks go on as well, except for commands.
+// advanceOutage looks for an instance whose engine is down. The instance's checks keep running, except for those that
+// run a command.
 func (r *Loop) advanceOutage(a *instance.Allocation, now time.Time) {
 	if a.Outage() == instance.OutageNone || !a.HasInstance() {
 		return

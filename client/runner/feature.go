@@ -82,5 +82,10 @@ func (r *Loop) HeldSince(a *instance.Allocation, t time.Time) bool {
 }
 
 func (r *Loop) featuresAllowStart(a *instance.Allocation) bool {
-	return !slices.ContainsFunc(r.features, func(f *Feature) bool { return f.MayStart != nil && !f.MayStart(r, a) })
+	for _, f := range r.features {
+		if f.MayStart != nil && !f.MayStart(r, a) {
+			return false
+		}
+	}
+	return true
 }

@@ -42,7 +42,8 @@ func (g *Gate[T]) shareOf(job string) *gateShare[T] {
 func (s *gateShare[T]) idle() bool { return s.inFlight == 0 && len(s.queue) == 0 }
 
 func (g *Gate[T]) hasRoom(s *gateShare[T]) bool {
-	return share.Soft(int64(g.Limit))(int64(s.inFlight), int64(g.inFlight), 1)
+	allows := share.Soft(int64(g.Limit))
+	return allows(int64(s.inFlight), int64(g.inFlight), 1)
 }
 
 // Take begins an operation if the job's namespace has room, in which case the caller must call Leave when it is done.

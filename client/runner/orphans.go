@@ -14,8 +14,8 @@ import (
 // predecessorPoll is how often an allocation checks whether the one that is in its way has ended.
 const predecessorPoll = 250 * time.Millisecond
 
-// awaitsOrphan reports whether an instance that the servers don't know uses something that they have therefore given
-// to a: a port that it can't do without, a device, or a volume that only one of the two may write to.
+// awaitsOrphan reports whether an orphan still uses something that allocation a needs: a fixed port, a device, or a
+// volume that only one of the two may write to. The servers don't know the orphan, so they consider these free.
 func (r *Loop) awaitsOrphan(a *instance.Allocation) bool {
 	volumes := r.volumesOf(a)
 	if a.IsOrphan() || len(a.Ports())+len(a.Devices())+len(volumes) == 0 {
@@ -25,9 +25,10 @@ func (r *Loop) awaitsOrphan(a *instance.Allocation) bool {
 		if !other.IsOrphan() {
 			continue
 		}
-		if anyPair(r.fixedPorts(a), other.Ports(), samePort) ||
+		conflicts := anyPair(r.fixedPorts(a), other.Ports(), samePort) ||
 			anyPair(a.Devices(), other.Devices(), sameDevice) ||
-			anyPair(volumes, r.volumesOf(other), rivalWriters) {
+			anyPair(volumes, r.volumesOf(other), rivalWriters)
+		if conflicts {
 			return true
 		}
 	}

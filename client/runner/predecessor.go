@@ -6,7 +6,8 @@ import (
 )
 
 // awaitsPredecessor reports whether an older instance on this node may still write to files that a must have to itself.
-// The servers see to that for a single writer. For other files, they don't know which instances are the same program.
+// The servers enforce that for a volume with a single writer. They can't for other files, because they don't know which
+// instances are the same program.
 func (r *Loop) awaitsPredecessor(a *instance.Allocation) bool {
 	t := r.Task(a)
 	if t == nil || a.EverStarted() || !t.KeepsData() {

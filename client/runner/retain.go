@@ -45,8 +45,9 @@ func (r *Loop) retain(a *instance.Allocation) {
 	}
 }
 
-// leastNeeded returns the position of the oldest terminal allocation of the job that has the most, in the namespace
-// that has the most. This way, a busy job doesn't push out the logs of the others.
+// leastNeeded returns the position in r.ended of the allocation to delete next. It picks the namespace with the most
+// ended allocations, then its job with the most, then that job's oldest. This way, a busy job doesn't push out the logs
+// of the others.
 func (r *Loop) leastNeeded() int {
 	namespaces, jobs := map[api.Root]int{}, map[string]int{}
 	owners := make([]string, len(r.ended)) // Runs count toward the job that has launched them.
@@ -61,8 +62,9 @@ func (r *Loop) leastNeeded() int {
 	}
 	best, most := 0, []int{0, 0}
 	for i, job := range owners {
-		if n := []int{namespaces[api.RootNamespaceOf(job)], jobs[job]}; slices.Compare(n, most) > 0 {
-			best, most = i, n
+		counts := []int{namespaces[api.RootNamespaceOf(job)], jobs[job]}
+		if slices.Compare(counts, most) > 0 {
+			best, most = i, counts
 		}
 	}
 	return best

@@ -34,7 +34,8 @@ func (s *spec) task(name string) *api.Task {
 
 // spec returns the allocation's job version, or nil if it has not been received yet.
 func (r *Loop) spec(a *instance.Allocation) *spec {
-	if key := (state.SpecKey{Job: a.Job(), Version: a.Version()}); r.lastSpec == nil || key != r.lastKey {
+	key := state.SpecKey{Job: a.Job(), Version: a.Version()}
+	if r.lastSpec == nil || key != r.lastKey {
 		r.lastKey, r.lastSpec = key, r.specs[key]
 	}
 	sp := r.lastSpec
@@ -116,14 +117,14 @@ func (s *spec) policy(task string, moved bool) *instance.Policy {
 		if t.Name != task {
 			continue
 		}
-		i *= 2
+		entry := 2 * i
 		if moved {
-			i++
+			entry++
 		}
-		if s.policies[i] == nil {
-			s.policies[i] = instance.NewPolicy(s.job, t, moved)
+		if s.policies[entry] == nil {
+			s.policies[entry] = instance.NewPolicy(s.job, t, moved)
 		}
-		return s.policies[i]
+		return s.policies[entry]
 	}
 	return nil
 }

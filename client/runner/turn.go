@@ -15,9 +15,10 @@ const (
 	// their number. In between, the machine is fully used, and more starts would only make each one slower.
 	quickStart = 5 * time.Second
 	slowStart  = 15 * time.Second
-	// minTurns keeps one slow image from holding up all others.
+	// minTurns is the lowest limit on concurrent starts. One slow image must not hold up all others.
 	minTurns = 2
-	// maxTurn is how long a start keeps others waiting. It may hang, and then it uses nothing.
+	// maxTurn is how long a start counts toward the limit. A longer one may be hung, and then puts no load on the
+	// machine.
 	maxTurn = time.Minute
 	// turnTick is when the status first says what a start waits for. Time is counted in ticks, so that a pause of the
 	// machine only counts as one.
@@ -30,10 +31,10 @@ const (
 // startPacer decides how many of a driver's starts may keep the machine busy, much like TCP's congestion window.
 type startPacer struct {
 	turns Gate[*turn]
-	// patience is twice as long as the slowest recent start took, finished or not. So an engine that is even slower
-	// than minPatience gets there in the end.
+	// patience is twice as long as the slowest recent start took, finished or not. A step may take that long, so an
+	// engine that needs more than minPatience succeeds on a later attempt.
 	patience     time.Duration
-	patientUntil time.Time      // quicker starts, of other images perhaps, don't lower it before
+	patientUntil time.Time      // until then, a quicker start doesn't lower patience
 	launching    map[*turn]bool // the turns that have begun
 	halted       bool           // see Loop.HaltStarts
 }
@@ -109,8 +110,8 @@ type turn struct {
 	counted  bool // it occupies a place in startPacer.turns
 	began    time.Time
 	timer    *time.Timer
-	waited   time.Duration // since the latest step
-	limit    time.Duration // of waited
+	waited   time.Duration // time since the latest step
+	limit    time.Duration // the start is stuck once waited reaches this
 	reported api.Reason
 }
 
@@ -140,11 +141,12 @@ func (t *turn) Take(ctx context.Context) error {
 func (t *turn) Release() { t.runner.Post(func(*Loop) { t.release() }) }
 
 func (t *turn) Commit(ctx context.Context) error {
-	if err := t.runner.PostAndWait(ctx, func(*Loop) {
+	err := t.runner.PostAndWait(ctx, func(*Loop) {
 		if ctx.Err() == nil {
 			t.enter(turnCommitted)
 		}
-	}); err != nil {
+	})
+	if err != nil {
 		return err
 	}
 	return ctx.Err()
@@ -157,7 +159,7 @@ func (t *turn) begin() {
 	close(t.granted)
 }
 
-// enter takes a step, which counts as progress.
+// enter changes the turn's state. That counts as progress, so it resets waited.
 func (t *turn) enter(state turnState) {
 	t.state = state
 	t.waited = 0
@@ -170,7 +172,8 @@ func (t *turn) enter(state turnState) {
 	}
 }
 
-// tick says what the start is waiting for, and gives it up if it is stuck and may go elsewhere.
+// tick reports what the start is waiting for. If the start is stuck, tick sends CannotStart, which may hand the
+// allocation back to the servers.
 func (t *turn) tick(r *Loop) {
 	if t.state == turnNone {
 		return
@@ -217,7 +220,8 @@ func (t *turn) abort(r *Loop) {
 func (t *turn) end(started bool) {
 	startedInTurn := t.state >= turnActive && started
 	if startedInTurn || t.stuck() {
-		p, patience := &t.driver.pacer, 2*min(t.waited, t.limit)
+		p := &t.driver.pacer
+		patience := 2 * min(t.waited, t.limit)
 		if patience >= p.patience || time.Now().After(p.patientUntil) {
 			p.patience = patience
 			p.patientUntil = time.Now().Add(time.Hour)

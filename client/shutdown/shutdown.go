@@ -32,12 +32,14 @@ func (s *Stopper) Feature() *runner.Feature {
 	}}
 }
 
-// Run returns once all instances have stopped, except for those whose engine is gone. If none stops for longer than the
-// slowest may take, the rest no longer wait for their dependents. If that doesn't help, it gives up.
+// Run returns once all instances have stopped, except for those whose engine is gone. An instance stops after those
+// that depend on it. If no instance stops within the time that the slowest may take, Run stops the rest regardless of
+// the order. If that doesn't help, it returns an error.
 func (s *Stopper) Run(ctx context.Context, r *runner.Handle) error {
 	var before int
 	var deadline time.Time
-	for inOrder := true; ; {
+	inOrder := true
+	for {
 		var left, held int
 		var longest time.Duration
 		err := r.PostAndWait(ctx, func(r *runner.Loop) {

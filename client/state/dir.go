@@ -51,8 +51,9 @@ func openDataDir(path string) (*Dir, error) {
 	return &Dir{path: path, lock: lock}, nil
 }
 
-// closeToOthers keeps the machine's other accounts out. Containers run as any user, so volumes are open to everybody
-// who gets that far, and may have setuid programs. The volumes may be on a disk that can be reached by another path.
+// closeToOthers keeps the machine's other accounts out of the directory. Containers run as any user, so the volumes
+// themselves are open to everybody, and may contain setuid programs. The volumes directory is closed separately,
+// because it may be on a disk that can be reached by another path.
 func (d *Dir) closeToOthers() error {
 	return errors.Join(closeDir(d.path), closeDir(filepath.Join(d.path, "volumes")))
 }
@@ -122,8 +123,8 @@ func (d *Dir) Sweep(keep map[string]bool, now time.Time) (removed int, err error
 		if keep[e.Name()] || !oldEnough {
 			continue
 		}
-		if e := dirtree.Remove(d.Allocation(e.Name())); e != nil {
-			err = errors.Join(err, e)
+		if removeErr := dirtree.Remove(d.Allocation(e.Name())); removeErr != nil {
+			err = errors.Join(err, removeErr)
 			continue
 		}
 		removed++

@@ -15,7 +15,7 @@ import (
 	"cube/client/driver"
 )
 
-// NodeID reads the node's ID. It returns "" if the file does not exist yet.
+// nodeID reads the node's ID. It returns "" if the file does not exist yet.
 func (d *Dir) nodeID() (string, error) {
 	name := filepath.Join(d.path, "node-id")
 	b, err := os.ReadFile(name)
@@ -132,7 +132,7 @@ func (d *Dir) PreviousIdentities() (all []PreviousIdentity, err error) {
 	return all, nil
 }
 
-// ForgetPreviousIdentities deletes that list, once the instances are gone.
+// ForgetPreviousIdentities deletes the list of previous identities. Call it once their instances are gone.
 func (d *Dir) ForgetPreviousIdentities() error {
 	return os.RemoveAll(filepath.Join(d.path, previousFile))
 }

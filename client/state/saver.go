@@ -152,7 +152,7 @@ func (s *Saver) LastError() error {
 	return s.lastErr
 }
 
-// stallTimeout tells a stalled disk from one that is busy unpacking images.
+// stallTimeout is long enough for a write to a disk that is busy unpacking images.
 const stallTimeout = 20 * time.Second
 
 // ErrDiskStalled describes the condition that Stalled reports.

@@ -194,13 +194,15 @@ func (s *BoltStore) Save(changes *Changes) error {
 		}
 		allocations := tx.Bucket(bucketAllocations)
 		for id, v := range changes.Allocations {
-			if err := put(allocations, binary.BigEndian.AppendUint64(nil, uint64(id)), v); err != nil {
+			k := binary.BigEndian.AppendUint64(nil, uint64(id))
+			if err := put(allocations, k, v); err != nil {
 				return err
 			}
 		}
 		specs := tx.Bucket(bucketSpecs)
 		for key, v := range changes.Specs {
-			if err := put(specs, append(binary.BigEndian.AppendUint64(nil, key.Version), key.Job...), v); err != nil {
+			k := append(binary.BigEndian.AppendUint64(nil, key.Version), key.Job...)
+			if err := put(specs, k, v); err != nil {
 				return err
 			}
 		}

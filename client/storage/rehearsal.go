@@ -47,8 +47,8 @@ func (s *Service) restoreRehearsal(ctx context.Context, o rpc.RestoreOrder, fill
 	})
 }
 
-// awaitRehearsal waits for the allocation, because the leader may be faster than the node's assignments. The leader
-// gives up if its session finds none.
+// awaitRehearsal waits until the node has the allocation, or until ctx is done. The leader's order may arrive before
+// the node's assignment.
 func (s *Service) awaitRehearsal(ctx context.Context, id api.ID) error {
 	for {
 		var changed <-chan struct{}
@@ -69,9 +69,15 @@ func (s *Service) awaitRehearsal(ctx context.Context, id api.ID) error {
 // hasBackups reports false while a rehearsal waits for a backup.
 func (s *Service) hasBackups(r *runner.Loop, a *instance.Allocation) bool {
 	v := r.Job(a).Rehearsal()
-	return v == nil || !slices.ContainsFunc(v.Restored, func(name string) bool {
-		return !slices.Contains(s.rehearsed[a.ID()], name)
-	})
+	if v == nil {
+		return true
+	}
+	for _, name := range v.Restored {
+		if !slices.Contains(s.rehearsed[a.ID()], name) {
+			return false
+		}
+	}
+	return true
 }
 
 // PrepareRehearsal creates the volumes of a rehearsal that have no backup, and applies their seeds.
@@ -125,7 +131,7 @@ func (s *Service) RehearsalMounts(r *launch.Request) (mounts []driver.Volume) {
 // SweepRehearsals begins to delete the volumes of the rehearsals that have ended. It goes by what is on the disk, so it
 // also finds those from before a crash.
 func (s *Service) SweepRehearsals(ctx context.Context) {
-	entries, _ := os.ReadDir(s.cfg.Rehearsals) // It comes with the first rehearsal.
+	entries, _ := os.ReadDir(s.cfg.Rehearsals) // The directory is missing until the first rehearsal.
 	if len(entries) == 0 || !s.sweeping.TryLock() {
 		return
 	}

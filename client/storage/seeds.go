@@ -23,8 +23,8 @@ import (
 
 // ApplySeeds gives the task's volumes their seeds, before an instance's first container starts.
 func (s *Service) ApplySeeds(ctx context.Context, r *launch.Request, t *api.Task, images driver.ImageSource) error {
-	if p := t.Part(r.Instance.Part); p != nil && p.Kind == api.KindPoststop { // A replacement may be waiting for it.
-		return nil
+	if p := t.Part(r.Instance.Part); p != nil && p.Kind == api.KindPoststop {
+		return nil // A seed that replaces the volume's files may be waiting for this allocation to end.
 	}
 	for _, request := range api.VolumeClaims(t.Volumes) {
 		n := s.cfg.Node.Describe()
@@ -107,8 +107,14 @@ type seedSource struct {
 	images driver.ImageSource
 }
 
+// A seed is an image with two layers.
+const (
+	listingLayer = 0
+	contentLayer = 1
+)
+
 func (s seedSource) Listing(ctx context.Context) (l seed.Listing, _ error) {
-	content, layer, err := s.open(ctx, 0)
+	content, layer, err := s.open(ctx, listingLayer)
 	if err != nil {
 		return l, err
 	}
@@ -128,7 +134,7 @@ func (s seedSource) Listing(ctx context.Context) (l seed.Listing, _ error) {
 }
 
 func (s seedSource) Content(ctx context.Context) (io.ReadCloser, error) {
-	content, _, err := s.open(ctx, 1) // The listing has a checksum for each file.
+	content, _, err := s.open(ctx, contentLayer) // Don't verify the layer: the listing has a checksum for each file.
 	return &seedDownload{ReadCloser: content, source: s}, err
 }
 

@@ -123,8 +123,8 @@ func (s *Service) registerVolumes() {
 	s.cfg.Register(s.cfg.Node.Describe())
 }
 
-// CheckMounted looks at a task's shared directories before it starts, because one may have just been unmounted. That
-// may soon be over, so the error is not a permanent failure.
+// CheckMounted looks at a task's shared directories before it starts, because one may have just been unmounted. It
+// may soon be mounted again, so the error is not a permanent failure.
 func (s *Service) CheckMounted(t *api.Task) error {
 	if len(t.SharedMounts) > 0 {
 		s.registerVolumes()
@@ -225,7 +225,7 @@ func (s *Service) checkNameUnmounted(ctx context.Context, name string) error {
 		"an instance is still using a previous volume named %s: stop the instance or choose another name", name)
 }
 
-// orphanPoll is how often awaitOrphansUsing checks whether they have ended.
+// orphanPoll is how often awaitOrphansUsing checks whether the orphans have ended.
 const orphanPoll = 250 * time.Millisecond
 
 // awaitOrphansUsing waits until no orphan uses the volume, or until ctx is done. An orphan is an instance that the

@@ -20,6 +20,8 @@ const (
 	// responseTimeout is how long a peer may stay silent. WireGuard acknowledges any packet within ten seconds, even if
 	// the peer's firewall drops it after decryption.
 	responseTimeout = 12 * time.Second
+	// abandonedAfter is a little longer than the five seconds between WireGuard's retries.
+	abandonedAfter = 7 * time.Second
 	// keepaliveSize is the size of the only packet that gets no response.
 	keepaliveSize = 32
 	discardPort   = 9
@@ -35,9 +37,9 @@ type contact struct {
 }
 
 // abandoned reports whether WireGuard has stopped trying to reach a silent peer. It retries every five seconds, and
-// gives up after about 100. Earlier packets would only pile up in its queue.
+// gives up after about 100 seconds. A packet that is sent before that would only wait in its queue.
 func (c contact) abandoned(now time.Time) bool {
-	return !c.waitingSince.IsZero() && now.Sub(c.lastSent) > 7*time.Second
+	return !c.waitingSince.IsZero() && now.Sub(c.lastSent) > abandonedAfter
 }
 
 // next returns the contacts after a new reading of the device's counters.
@@ -52,15 +54,16 @@ func (c contacts) next(peers peerSet, now time.Time) contacts {
 		case p.received != old.received:
 			next[key] = contact{peer: p}
 		case p.sent > old.sent+keepaliveSize:
-			next[key] = contact{p, cmp.Or(old.waitingSince, now), now}
+			next[key] = contact{peer: p, waitingSince: cmp.Or(old.waitingSince, now), lastSent: now}
 		default:
-			next[key] = contact{p, old.waitingSince, old.lastSent}
+			next[key] = contact{peer: p, waitingSince: old.waitingSince, lastSent: old.lastSent}
 		}
 	}
 	return next
 }
 
-// silent returns the value of api.AttributeSilentPeers. The latest come first, so that dead nodes can't fill the list.
+// silent returns the value of api.AttributeSilentPeers. The peers that fell silent last come first, so that dead
+// nodes can't fill the list.
 func (c contacts) silent(now time.Time) string {
 	overdue := slices.DeleteFunc(slices.Collect(maps.Values(c)), func(p contact) bool {
 		return p.waitingSince.IsZero() || now.Sub(p.waitingSince) < responseTimeout

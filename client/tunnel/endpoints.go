@@ -11,9 +11,10 @@ import (
 	"cube/internal/protocol/rpc"
 )
 
-// chooseEndpoints picks an endpoint for each peer that has two. While a peer is silent, they take turns.
+// chooseEndpoints picks an endpoint for each peer that has two. While a peer is silent, it alternates between them.
 func (t *Tunnel) chooseEndpoints(now time.Time) {
-	self, tried := t.peers[t.saved.Network.Address], map[wgtypes.Key]netip.AddrPort{}
+	self := t.peers[t.saved.Network.Address]
+	tried := map[wgtypes.Key]netip.AddrPort{}
 	for _, p := range t.peers {
 		both, ok := t.endpointsOf(self, p)
 		if !ok {
@@ -29,7 +30,8 @@ func (t *Tunnel) chooseEndpoints(now time.Time) {
 			tried[p.Key] = recent
 		}
 		if since := t.contacts[p.Key].waitingSince; !since.IsZero() && now.Sub(since) >= responseTimeout {
-			tried[p.Key] = both[now.Sub(since)/responseTimeout%2]
+			timeouts := now.Sub(since) / responseTimeout
+			tried[p.Key] = both[timeouts%2]
 		}
 		// Right after the agent has started, the device may already have an endpoint that works.
 		deviceMayKnowBetter := !before.IsValid() && inTouch
@@ -55,7 +57,8 @@ func (t *Tunnel) endpointsOf(self, p rpc.TunnelPeer) (_ [2]netip.AddrPort, ok bo
 		joinedAt = t.cfg.JoinedAt(p.Endpoint.Addr())
 	}
 	external := netip.AddrPortFrom(cmp.Or(p.External, joinedAt), p.Endpoint.Port())
-	if external.Addr() == self.External { // Many routers don't lead back into their own network.
+	if external.Addr() == self.External {
+		// Both nodes are behind the same router. Many routers can't be reached at their external address from inside.
 		return [2]netip.AddrPort{p.Endpoint, external}, external.IsValid()
 	}
 	return [2]netip.AddrPort{external, p.Endpoint}, external.IsValid()
@@ -67,6 +70,6 @@ func needsKeepalive(self, p rpc.TunnelPeer) bool {
 		behindOtherNAT := p.External.IsValid() && p.External != self.External
 		return !p.BehindNAT || behindOtherNAT
 	}
-	// A node in the servers' own network doesn't know how it looks from outside.
+	// A node in the servers' own network doesn't know whether it is behind NAT, so go by the addresses.
 	return address.IsPrivate(self.Endpoint.Addr()) && address.IsPublic(cmp.Or(p.External, p.Endpoint.Addr()))
 }

@@ -42,8 +42,8 @@ func (k kernel) write(key wgtypes.Key, changes peerSet) error {
 		return err
 	}
 	defer c.Close()
-	if err := c.ConfigureDevice(k.slot.String(),
-		wgtypes.Config{PrivateKey: &key, ListenPort: new(int(k.slot.port()))}); err != nil {
+	port := int(k.slot.port())
+	if err := c.ConfigureDevice(k.slot.String(), wgtypes.Config{PrivateKey: &key, ListenPort: &port}); err != nil {
 		return err
 	}
 	var peers []wgtypes.PeerConfig

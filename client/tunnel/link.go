@@ -37,13 +37,15 @@ type link struct {
 
 // ownerName returns the alias that marks the interface of the agent with the given directory.
 func ownerName(dir string) string {
-	if len(dir) > 250 {
+	const maxAlias = 250 // The kernel allows 255 bytes.
+	if len(dir) > maxAlias {
 		return fmt.Sprintf("%x", sha256.Sum256([]byte(dir)))
 	}
 	return dir
 }
 
-// mayChangeNetwork reports whether the process has CAP_NET_ADMIN over its network. Nobody can delete lo.
+// mayChangeNetwork reports whether the process has CAP_NET_ADMIN over its network. It tries to delete the
+// loopback interface. That always fails, but the error shows whether the process has the permission.
 func mayChangeNetwork() bool {
 	err := netlink.LinkDel(link{index: loopbackIndex}.device())
 	return !errors.Is(err, os.ErrPermission)
@@ -109,7 +111,8 @@ func (s slot) hasFreePort() bool {
 	if err == nil {
 		conn.Close()
 	}
-	return err == nil && s.port()%10 != 7 // Further agents gossip on 5567, 5577 and so on.
+	reservedForGossip := s.port()%10 == 7 // Further agents on this machine gossip on 5567, 5577 and so on.
+	return err == nil && !reservedForGossip
 }
 
 func (s slot) create() error {

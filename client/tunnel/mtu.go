@@ -27,8 +27,8 @@ const (
 	// padding is the unit to which WireGuard rounds packets up.
 	padding = 16
 
-	// Each round of a probe sends pings whose sizes are pingStep apart. Large ones count as lost once smaller ones
-	// have come back in conclusiveRounds of them.
+	// Each round of a probe sends pings whose sizes are pingStep apart. Large pings count as lost once conclusiveRounds
+	// rounds have brought replies to smaller ones only.
 	pingStep         = 64
 	pingRounds       = 8
 	conclusiveRounds = 5
@@ -104,8 +104,8 @@ func hiddenMTU(ctx context.Context, to netip.Addr) int {
 		return 0
 	}
 	size := largestPing(ctx, from, to, min(mtu, ethernetMTU))
-	_, mtu = netns.RouteTo(to)
-	if size+pingStep > min(mtu, ethernetMTU) { // A router may have told the kernel by now.
+	_, mtu = netns.RouteTo(to) // A router may have told the kernel about the smaller MTU by now.
+	if size+pingStep > min(mtu, ethernetMTU) {
 		return 0
 	}
 	return size
@@ -118,7 +118,9 @@ func largestPing(ctx context.Context, from, to netip.Addr, mtu int) (largest int
 		return 0
 	}
 	defer conn.Close()
-	id, answered, buffer := rand.N(1<<16), map[int]bool{}, make([]byte, mtu)
+	id := rand.N(1 << 16)
+	answered := map[int]bool{} // by round
+	buffer := make([]byte, mtu)
 	for round := 0; round < pingRounds && ctx.Err() == nil; round++ {
 		_ = conn.SetDeadline(time.Now().Add(pingInterval))
 		// The largest goes first, so that a slow peer or a rate limit doesn't favor the others.
@@ -127,7 +129,11 @@ func largestPing(ctx context.Context, from, to netip.Addr, mtu int) (largest int
 			request, _ := (&icmp.Message{Type: ipv4.ICMPTypeEcho, Body: echo}).Marshal(nil)
 			_, _ = conn.Write(request) // A failure is a lost packet.
 		}
-		for n, _, err := conn.ReadFrom(buffer); err == nil; n, _, err = conn.ReadFrom(buffer) {
+		for {
+			n, _, err := conn.ReadFrom(buffer)
+			if err != nil {
+				break // The deadline ends the round.
+			}
 			if echo := parseReply(buffer[:n]); echo != nil && echo.ID == id {
 				answered[echo.Seq] = true
 				largest = max(largest, len(echo.Data)+pingHeaders)

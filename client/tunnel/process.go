@@ -100,8 +100,11 @@ func killAndWait(pid int) {
 		return // Before Linux 5.3, the next process may find the port in use, and is started again.
 	}
 	defer unix.Close(exited)
-	for err = unix.EINTR; err == unix.EINTR; {
+	for {
 		_, err = unix.Poll([]unix.PollFd{{Fd: int32(exited), Events: unix.POLLIN}}, int(readTimeout.Milliseconds()))
+		if err != unix.EINTR {
+			return
+		}
 	}
 }
 

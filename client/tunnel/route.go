@@ -75,8 +75,10 @@ func (s slot) setRoutes(wanted []route) error {
 	for _, r := range wanted {
 		set[r] = true
 	}
-	kept, err := s.pruneRoutes(func(r route) bool { return set[r] })
-	return cmp.Or(s.addRoutes(slices.DeleteFunc(wanted, func(r route) bool { return kept[r] })), err)
+	kept, pruneErr := s.pruneRoutes(func(r route) bool { return set[r] })
+	missing := slices.DeleteFunc(wanted, func(r route) bool { return kept[r] })
+	addErr := s.addRoutes(missing)
+	return cmp.Or(addErr, pruneErr)
 }
 
 func (s slot) addRoutes(routes []route) error {
@@ -93,7 +95,8 @@ func (s slot) addRoutes(routes []route) error {
 	return nil
 }
 
-// lacksRules recognizes a kernel without routing rules, which is enough for one agent.
+// lacksRules reports whether err means that the kernel has no routing rules. A machine with one agent doesn't need
+// them.
 func lacksRules(err error) bool {
 	return errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.EAFNOSUPPORT)
 }
@@ -144,7 +147,8 @@ func (s slot) listRoutes() (own []route, err error) {
 		&netlink.Route{Protocol: routeProtocol, Table: unix.RT_TABLE_UNSPEC},
 		netlink.RT_FILTER_PROTOCOL|netlink.RT_FILTER_TABLE)
 	for _, r := range routes {
-		if source, _ := netip.AddrFromSlice(r.Src); r.Priority == int(s.port()) {
+		if r.Priority == int(s.port()) {
+			source, _ := netip.AddrFromSlice(r.Src)
 			own = append(own, route{kind: r.Type, table: r.Table, to: prefix(r.Dst), link: r.LinkIndex, source: source})
 		}
 	}

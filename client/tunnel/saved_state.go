@@ -24,7 +24,7 @@ type savedState struct {
 	Slot      slot
 	Network   api.NodeNetwork
 	Subnet    netip.Prefix
-	Version   string
+	Version   string       // the version of the peer list; see PeersVersion
 	Peers     rpc.PeerList // only set in the file
 	// Recent holds the peers that have a session, by private address, and where their packets come from.
 	Recent map[netip.Addr]netip.AddrPort
@@ -46,6 +46,7 @@ func (t *Tunnel) restoreSaved(data []byte) bool {
 }
 
 // load reads the saved state. If it is damaged or belongs to another identity, the servers send everything again.
+// It also kills a tunnel process that runs another version of wireguard-go, so that the next check starts a new one.
 func (t *Tunnel) load() {
 	t.peers = map[netip.Addr]rpc.TunnelPeer{}
 	data, _ := os.ReadFile(filepath.Join(t.cfg.Dir, stateFile))
@@ -54,7 +55,7 @@ func (t *Tunnel) load() {
 		clear(t.peers)
 	}
 	t.saved.Peers = nil
-	t.hadPeers = len(t.peers) > 1
+	t.hadPeers = len(t.peers) > 1 // One entry is the node itself.
 	if library := libraryVersion(); t.saved.Library != library {
 		process{t.cfg.Dir}.kill()
 		t.saved.Library = library
@@ -91,7 +92,8 @@ func (t *Tunnel) keepSaved(ctx context.Context) {
 		}
 	}
 	if len(t.unsaved) > 0 {
-		_ = t.save() // The next agent gets the rest from the servers.
+		// Save once more before exiting. If that fails, the servers send the missing changes after the restart.
+		_ = t.save()
 	}
 }
 

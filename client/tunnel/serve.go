@@ -16,7 +16,8 @@ import (
 	"golang.zx2c4.com/wireguard/tun"
 )
 
-// unprivilegedID is the UID and GID of the process. Distributions don't assign it, and the edge process has another.
+// unprivilegedID is the UID and GID of the process. Distributions don't assign this ID. The edge process uses a
+// different one.
 const unprivilegedID = 65530
 
 // Serve runs wireguard-go until its socket or its interface is deleted, and returns the exit code. The agent passes the
@@ -65,13 +66,18 @@ func serve(args []string) error {
 	}
 	go func() {
 		defer d.Close()
-		for c, err := listener.Accept(); err == nil; c, err = listener.Accept() {
+		for {
+			c, err := listener.Accept()
+			if err != nil {
+				return
+			}
 			go d.IpcHandle(c)
 		}
 	}()
 	fmt.Print(readyMessage)
 	os.Stdout.Close()
-	for tick := time.Tick(checkInterval / 2); ; {
+	tick := time.Tick(checkInterval / 2)
+	for {
 		select {
 		case <-d.Wait():
 			return nil
@@ -92,8 +98,10 @@ func startDevice(fd int, port uint16) (*wireguard.Device, error) {
 	}
 	in := newWindow()
 	out := newWindow()
-	d := wireguard.NewDevice(windowedTUN{packets, in, out}, windowedBind{conn.NewDefaultBind(), in, out},
-		wireguard.NewLogger(wireguard.LogLevelSilent, ""))
+	tunDevice := windowedTUN{packets, in, out}
+	bind := windowedBind{conn.NewDefaultBind(), in, out}
+	logger := wireguard.NewLogger(wireguard.LogLevelSilent, "")
+	d := wireguard.NewDevice(tunDevice, bind, logger)
 	if err := d.IpcSet(fmt.Sprintf("listen_port=%d\n", port)); err != nil {
 		return d, err
 	}
@@ -105,7 +113,7 @@ func dropPrivileges() error {
 	_, _, _ = syscall.AllThreadsSyscall(unix.SYS_PRCTL, unix.PR_SET_NO_NEW_PRIVS, 1, 0) // not supported with cgo
 	// The process runs on after an error, so give up as much as possible.
 	groupsErr := syscall.Setgroups(nil)
-	groupErr := syscall.Setgid(unprivilegedID)
-	userErr := syscall.Setuid(unprivilegedID)
-	return cmp.Or(groupsErr, groupErr, userErr)
+	gidErr := syscall.Setgid(unprivilegedID)
+	uidErr := syscall.Setuid(unprivilegedID)
+	return cmp.Or(groupsErr, gidErr, uidErr)
 }

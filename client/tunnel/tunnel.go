@@ -120,7 +120,9 @@ func (t *Tunnel) Run(ctx context.Context, inUse func() bool) {
 	}
 	var saving sync.WaitGroup
 	saving.Go(func() { t.keepSaved(ctx) })
-	for pause := checkInterval; signal.Pause(ctx, pause); {
+	pause := checkInterval
+	for signal.Pause(ctx, pause) {
+		// change checks and repairs the tunnel after it has called the function.
 		t.change(func() { pause = checkInterval + time.Duration(len(t.peers))*checkIntervalPerPeer })
 	}
 	saving.Wait()
@@ -311,7 +313,8 @@ func Uninstall(dir string) error {
 		return err
 	}
 	var saved savedState
-	if data, _ := os.ReadFile(filepath.Join(dir, stateFile)); json.Unmarshal(data, &saved) != nil {
+	data, _ := os.ReadFile(filepath.Join(dir, stateFile))
+	if err := json.Unmarshal(data, &saved); err != nil {
 		return nil
 	}
 	if l, err := saved.Slot.link(); err != nil || l.index != 0 { // Another agent has taken the slot.

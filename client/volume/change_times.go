@@ -51,12 +51,13 @@ func touchChanged(ctx context.Context, dir string, from, to time.Time) error {
 	if err := unix.Stat(dir, &root); err != nil {
 		return errUnreliableTimes
 	}
-	clockAdvanced := to.Round(0).After(from)
+	clockAdvanced := to.Round(0).After(from) // Round(0) drops the monotonic reading, to compare wall clock times.
 	if stampingOf(dir) == stampsNever || !clockAdvanced {
 		return errUnreliableTimes
 	}
 	return dirtree.Walk(ctx, dir, func(parent int, name string, stat *unix.Stat_t) error {
-		changed, tick := time.Unix(stat.Ctim.Unix()), clockTick
+		changed := time.Unix(stat.Ctim.Unix())
+		tick := clockTick
 		if stat.Ctim.Nsec == 0 {
 			tick = 2 * time.Second // the file system only stores seconds
 		}
@@ -65,7 +66,7 @@ func touchChanged(ctx context.Context, dir string, from, to time.Time) error {
 		if stat.Mode&unix.S_IFMT != unix.S_IFREG || outsidePeriod {
 			return nil
 		}
-		time.Sleep(min(tick, time.Until(changed.Add(tick))))
+		time.Sleep(min(tick, time.Until(changed.Add(tick)))) // Within the same tick, the time would not advance.
 		times := []unix.Timespec{stat.Atim, {Nsec: unix.UTIME_OMIT}}
 		if err := unix.UtimesNanoAt(parent, name, times, unix.AT_SYMLINK_NOFOLLOW); err != unix.ENOENT {
 			return err

@@ -27,8 +27,11 @@ func Static(blocks []Block) (volumes, shared []api.NodeVolume, _ error) {
 			return nil, nil, fmt.Errorf("volume %.80q: namespaces must not be empty", b.Name)
 		}
 		system := isSystem(b.Path)
-		v := api.NodeVolume{Name: b.Name, Path: b.Path, ReadOnly: *cmp.Or(b.ReadOnly, &system),
-			Namespaces: b.Namespaces, System: system}
+		readOnly := system
+		if b.ReadOnly != nil {
+			readOnly = *b.ReadOnly
+		}
+		v := api.NodeVolume{Name: b.Name, Path: b.Path, ReadOnly: readOnly, Namespaces: b.Namespaces, System: system}
 		all = append(all, v)
 		if b.Shared {
 			shared = append(shared, v)

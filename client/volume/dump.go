@@ -43,7 +43,7 @@ func dump(ctx context.Context, w io.Writer, redact func(string) string, run Dump
 		}
 	})
 	chunked := bufio.NewWriterSize(stdout, dumpChunk)
-	code, err := run(ctx, struct{ io.Writer }{chunked}, &stderr)
+	code, err := run(ctx, struct{ io.Writer }{chunked}, &stderr) // The struct hides all methods but Write.
 	doubtful := stdout.size < stdout.doubtfulUntil
 	_ = chunked.Flush() // never fails
 	close(stdout.chunks)
@@ -64,7 +64,8 @@ func dump(ctx context.Context, w io.Writer, redact func(string) string, run Dump
 	}
 	if text := strings.TrimSpace(stderr.String()); text != "" {
 		text = redact(text)
-		problem += ": " + brief.Text(strings.TrimSpace(text[strings.LastIndexByte(text, '\n')+1:]), maxDumpMessage)
+		lastLine := text[strings.LastIndexByte(text, '\n')+1:]
+		problem += ": " + brief.Text(strings.TrimSpace(lastLine), maxDumpMessage)
 	}
 	return errors.New("the backup command " + model.SanitizeText(problem))
 }
@@ -98,7 +99,8 @@ func (b *dumpBuffer) Write(p []byte) (int, error) {
 				time.Sleep(dumpPace)
 			}
 		}
-		for start := time.Now(); len(b.chunks) > dumpLead && time.Since(start) < dumpPace; {
+		start := time.Now()
+		for len(b.chunks) > dumpLead && time.Since(start) < dumpPace {
 			time.Sleep(dumpPace / 10)
 		}
 		b.chunks <- bytes.Clone(chunk)

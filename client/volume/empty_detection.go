@@ -22,7 +22,8 @@ func idOf(v *api.NodeVolume) volumeID { return volumeID{v.Name, v.ID} }
 
 // markEmpty sets the Empty and CopyRecord fields of each volume.
 func (s *Store) markEmpty(volumes []api.NodeVolume) {
-	now, hadData := time.Now(), map[volumeID]time.Time{}
+	now := time.Now()
+	hadData := map[volumeID]time.Time{}
 	for i := range volumes {
 		v := &volumes[i]
 		empty := !v.System && isEmpty(v.Path)
@@ -47,7 +48,7 @@ func isEmpty(dir string) bool {
 		return false
 	}
 	defer f.Close()
-	names, err := f.Readdirnames(4)
+	names, err := f.Readdirnames(4) // This is enough, because only two names are not data.
 	if err != nil {
 		return errors.Is(err, io.EOF)
 	}

@@ -25,9 +25,13 @@ func inspectHost(private []string) (*host, error) {
 	h := &host{}
 	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
 	for line := range strings.Lines(string(text)) {
-		if f := strings.Split(line, " "); len(f) > 4 {
-			fsType := f[slices.Index(f, "-")+1]
-			h.mounts = append(h.mounts, hostMount{f[2], unescape.Replace(f[3]), unescape.Replace(f[4]), fsType})
+		if f := strings.Split(line, " "); len(f) > 4 { // See proc_pid_mountinfo(5) for the fields.
+			h.mounts = append(h.mounts, hostMount{
+				device: f[2],
+				root:   unescape.Replace(f[3]),
+				point:  unescape.Replace(f[4]),
+				fsType: f[slices.Index(f, "-")+1],
+			})
 		}
 	}
 	for _, dir := range slices.Concat(private, runningAgentDirs()) {
@@ -153,7 +157,8 @@ type lookup struct {
 func lookups(path string) (steps []lookup) {
 	const maxSymlinks = 255 // as in filepath.EvalSymlinks
 	dir, rest := "/", strings.Split(path, "/")
-	for followed := 0; len(rest) > 0 && followed <= maxSymlinks; {
+	followed := 0
+	for len(rest) > 0 && followed <= maxSymlinks {
 		entry := filepath.Join(dir, rest[0])
 		rest = rest[1:]
 		if entry == dir {

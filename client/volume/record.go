@@ -108,13 +108,15 @@ func (s *Store) write(name string, r record) error {
 // saveObserved stores what the node has observed. If the write fails, for example on a full disk, it keeps the record
 // in memory, and Find writes it later.
 func (s *Store) saveObserved(name string, r record) {
-	if all, _ := s.records(name); s.write(name, r) != nil {
+	all, _ := s.records(name)
+	if err := s.write(name, r); err != nil {
 		r.unsaved = true
 		all[name] = r
 	}
 }
 
-// loadHosted gives each configured volume a record. That stays if the volume leaves the configuration for a while.
+// loadHosted gives each configured volume a record. The record stays if the volume leaves the configuration for a
+// while.
 func (s *Store) loadHosted() (problems error) {
 	for _, v := range s.static {
 		if _, ok := s.hosted[v.Name]; ok || v.System {
@@ -149,7 +151,7 @@ func (s *Store) continueHistory(c model.VolumeChange) error {
 		if !s.createdBy(c) { // Other copies may say that they have replaced this one, so it needs a new ID.
 			id, history = newID(), slices.Insert(history, 0, r.ID)
 		}
-		for i := len(history) - 1; i > 0; i-- { // The two histories overlap.
+		for i := len(history) - 1; i > 0; i-- { // Remove duplicates, because the two histories overlap.
 			if slices.Contains(history[:i], history[i]) {
 				history = slices.Delete(history, i, i+1)
 			}
@@ -169,7 +171,7 @@ func (s *Store) changeRecord(c model.VolumeChange) error {
 	case c.Step == model.VolumeContinue && s.createdBy(c):
 		return s.continueHistory(c)
 	case c.Step == model.VolumeContinue, r.ID == "", r.ID != c.Copy:
-		return nil // The copy has gone on to something else.
+		return nil // The step is for another copy than the one that the node has now.
 	case c.Step == model.VolumeRelabel:
 		r.Label = c.Label
 		return s.write(c.Name, r)
@@ -178,10 +180,11 @@ func (s *Store) changeRecord(c model.VolumeChange) error {
 	case c.Step == model.VolumeMarkReplaced:
 		r.Replaced, r.LastWrite = true, lastWrite(s.directory(c.Name))
 		return s.write(c.Name, r)
-	default:
+	default: // model.VolumeRenew
 		r.CopyRecord = api.CopyRecord{ID: newID(), Label: c.Label}
 		r.observed = observed{}
-		_ = unix.Removexattr(s.directory(c.Name), seedAttribute) // If it has one, an empty volume gets its seed again.
+		// Remove the seed record, if any, so that an empty volume gets its seed again.
+		_ = unix.Removexattr(s.directory(c.Name), seedAttribute)
 		return s.write(c.Name, r)
 	}
 }
@@ -191,9 +194,10 @@ func lastWrite(dir string) (last time.Time) {
 	ctx, cancel := context.WithTimeout(context.Background(), lastWriteTimeout)
 	defer cancel()
 	err := dirtree.Walk(ctx, dir, func(_ int, _ string, stat *unix.Stat_t) error {
-		// A task can set any time, and JSON can't hold every one.
-		if t := time.Unix(stat.Mtim.Unix()).UTC(); t.After(last) && !t.After(time.Unix(stat.Ctim.Unix())) {
-			last = t
+		// A task can set any modification time, even one that JSON can't hold. Ignore those after the change time.
+		modified := time.Unix(stat.Mtim.Unix()).UTC()
+		if modified.After(last) && !modified.After(time.Unix(stat.Ctim.Unix())) {
+			last = modified
 		}
 		return nil
 	})

@@ -184,7 +184,7 @@ func (s *Store) directory(name string) string {
 }
 
 // restoresInside reports whether a restore must work inside the volume, because files may not be renamed into it from
-// the store's directory. An instance could tamper with them there.
+// the store's directory. No instance may run during such a restore, because it could tamper with the new files.
 func (s *Store) restoresInside(name string) bool {
 	dir := s.directory(name)
 	if dir == "" || s.isConfigured(name) {
@@ -416,7 +416,7 @@ func (s *Store) runPhase(phase, name string) error {
 		if err := s.keepOldFiles(r, dir); err != nil {
 			return err
 		}
-		_ = dirtree.Remove(r.Work) // What can't be deleted must not keep the task down.
+		_ = dirtree.Remove(r.Work) // Ignore an error, so that leftover files don't keep the task from starting.
 		if err := writeRoot(dir, r.Root); err != nil {
 			return err
 		}
@@ -431,7 +431,8 @@ func (s *Store) runPhase(phase, name string) error {
 	return os.Rename(s.path(phase+name), s.path(next+name))
 }
 
-// keepOldFiles completes the entry of the trash for the old files of dir, and ends the one that has been recovered.
+// keepOldFiles moves the old files of dir into their entry of the trash. If the new files came from the trash, it drops
+// their entry.
 func (s *Store) keepOldFiles(r replacement, dir string) error {
 	s.dropTrash(r.Source)
 	switch {

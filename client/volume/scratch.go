@@ -9,8 +9,8 @@ import (
 	"cube/internal/protocol/rpc"
 )
 
-// RestoreScratch restores a backup into a directory of dir that is named after the volume. The node doesn't know it as
-// a volume. It is refused if it would take the room that the real ones need.
+// RestoreScratch restores a backup into a directory of dir that is named after the volume. The node doesn't offer that
+// directory as a volume. RestoreScratch fails if the copy would take the disk space that the real volumes need.
 func RestoreScratch(dir string, o rpc.RestoreOrder, fill FillFunc) error {
 	var disk unix.Statfs_t
 	if err := os.MkdirAll(dir, 0o711); err != nil {

@@ -24,7 +24,7 @@ import (
 )
 
 const (
-	// seedMove begins the api.TrashedCopy.Move of what a seed has replaced.
+	// seedMove is the prefix of api.TrashedCopy.Move for files that a seed has replaced.
 	seedMove = "seed-"
 	// trashedSeeds limits those copies for each volume, or a day of edits would leave the trash no room for real data.
 	trashedSeeds = 3
@@ -75,8 +75,9 @@ func (s *Store) ApplySeed(ctx context.Context, v *api.NodeVolume, o SeedOrder) e
 	if err != nil {
 		return err
 	}
-	if len(l.Entries) == 1 && !isEmpty(v.Path) { // A missing directory never empties a volume.
-		return nil
+	onlyRoot := len(l.Entries) == 1
+	if onlyRoot && !isEmpty(v.Path) {
+		return nil // A seed without files never empties a volume. Its source directory may just be missing.
 	}
 	if ok, err := o.mayReplace(ctx, v, r); !ok {
 		return err
@@ -97,13 +98,14 @@ func (o SeedOrder) mayReplace(ctx context.Context, v *api.NodeVolume, r seedReco
 func (o SeedOrder) noteStart(dir string) {
 	r := readSeedRecord(dir)
 	before := r.encode()
-	// A one-off is younger than its version, and must not hold back a later one.
+	// Skip a one-off job. It is submitted after the version that it runs, so its time could outdate a later version.
 	if r.Digest == o.Seed.Digest && o.Job.OneOff == nil && !r.outdates(o.Job) {
 		r.Submitted = o.Job.SubmittedAt
 	}
 	for _, m := range o.Mounts {
 		for _, path := range m.Covered {
-			if name := m.Find(path); !exists(filepath.Join(dir, name)) && !slices.Contains(r.MountPoints, name) {
+			name := m.Find(path)
+			if !exists(filepath.Join(dir, name)) && !slices.Contains(r.MountPoints, name) {
 				r.MountPoints = append(r.MountPoints, name)
 			}
 		}
@@ -127,7 +129,8 @@ func (s *Store) replaceWithSeed(ctx context.Context, v *api.NodeVolume, l seed.L
 		root.Xattrs[seedAttribute] = r.encode() // The record changes together with the files.
 		return err
 	}
-	if len(l.Entries) == 1 { // A restore needs files.
+	onlyRoot := len(l.Entries) == 1
+	if onlyRoot { // Restore rejects a source without files, so write to the volume directly.
 		if err := fill(v.Path, nil); err != nil {
 			return err
 		}
@@ -184,9 +187,9 @@ func WriteSeed(ctx context.Context, dir string, l seed.Listing, source SeedSourc
 			err = root.MkdirAll(name, 0o700)
 		case e.Kind == seed.Link:
 			err = root.Symlink(e.Content, name)
-		case e.Salt == "":
+		case e.Salt == "": // an ordinary file, which comes from the archive
 			missing[name] = e
-		default:
+		default: // a secret file
 			var content []byte
 			content, err = source.Secret(ctx, name)
 			if err == nil {
@@ -214,7 +217,8 @@ func download(ctx context.Context, root *os.Root, source SeedSource, missing map
 		return err
 	}
 	defer content.Close()
-	for archive := tar.NewReader(content); len(missing) > 0; {
+	archive := tar.NewReader(content)
+	for len(missing) > 0 {
 		h, err := archive.Next()
 		if err != nil {
 			return err

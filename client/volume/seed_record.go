@@ -33,7 +33,7 @@ type seedRecord struct {
 	MountPoints []string `json:",omitempty"`
 }
 
-// readSeedRecord returns the zero value if there is no record, or if the program has closed the directory.
+// readSeedRecord returns the zero value if there is no record, or if the agent may not read the directory.
 func readSeedRecord(dir string) (r seedRecord) {
 	root, _ := readRoot(dir)
 	if err := json.Unmarshal(root.Xattrs[seedAttribute], &r); err != nil || api.CheckDigest(r.Digest) != nil {
@@ -82,7 +82,7 @@ func (r seedRecord) scan(ctx context.Context, dir string) (files []string, sum s
 		if err == nil && e.IsDir() && !isData(name) {
 			return fs.SkipDir
 		}
-		if err != nil || e.Type()&^fs.ModeSymlink != 0 {
+		if err != nil || e.Type()&^fs.ModeSymlink != 0 { // Skip everything but regular files and links.
 			return errors.Join(err, ctx.Err())
 		}
 		content, size, err := readContent(root, name, e, left)

@@ -47,7 +47,8 @@ func InstallationID(dir string) string {
 	return id
 }
 
-// checkShared keeps tasks out of a bare mount point, where they would start over.
+// checkShared returns an error if a shared directory is unsafe or not mounted. A task that finds a bare mount point
+// would start over without its data.
 func (g *Guard) checkShared(path, record string) error {
 	if _, err := os.Stat(path + "/."); err != nil { // The dot makes an automounter mount it.
 		return err
@@ -69,8 +70,9 @@ func (g *Guard) checkShared(path, record string) error {
 	return expectMounted(resolve(path), record)
 }
 
-// neverMounted reports whether dir is an empty directory on a local disk, of which there is no record yet. Only a file
-// server has a shared directory on such a disk, and its files tell it from a node that lacks the mount.
+// neverMounted reports whether dir is an empty directory on a local disk, of which there is no record yet. A shared
+// directory is only on a local disk on the file server itself, and there it has files. So an empty one means that the
+// mount is missing.
 func (h *host) neverMounted(dir, record string) bool {
 	if point, err := os.ReadFile(record); err == nil && within(dir, string(point)) {
 		return false

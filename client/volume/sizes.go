@@ -19,8 +19,9 @@ const (
 	// A size is reported once it is off by a twentieth, and by minSizeChange bytes.
 	sizeTolerance = 20
 	minSizeChange = 64 << 10
-	// Each report is a write to the Raft log. A volume can only set a few hundred records in its life, but it can
-	// shrink and grow back forever. A node reports sizeBurst such changes at once, and then one every sizeRefill.
+	// Each report is a write to the Raft log. A new peak size is always reported, because a volume can only have a few
+	// hundred of them in its life. But it can shrink and grow back forever. A node reports sizeBurst such changes at
+	// once, and then one every sizeRefill.
 	sizeBurst  = 10
 	sizeRefill = time.Hour
 )
@@ -58,7 +59,8 @@ func (s *Sizes) Measure(ctx context.Context, volumes []api.NodeVolume) {
 		s.mu.Lock()
 		m, ok := s.known[id]
 		s.mu.Unlock()
-		if start := time.Now(); ok && !start.Before(m.due) {
+		start := time.Now()
+		if ok && !start.Before(m.due) {
 			size := sizeOf(ctx, volumes[i].Path)
 			s.record(id, size, time.Since(start))
 		}

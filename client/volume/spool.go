@@ -36,7 +36,7 @@ const (
 func (s *Store) SpoolPath(volume string) string { return s.path(spoolPrefix + volume) }
 
 // spool stands between restic and the repository, and keeps restic's files on the node until upload is called. It
-// always does that for indexes, because the leader shows none that it hasn't verified, and the next pass needs them.
+// always keeps indexes: the next pass needs them, but the leader only lists the indexes that it has verified.
 type spool struct {
 	next   http.Handler
 	path   string
@@ -181,7 +181,9 @@ func (s *spool) checkSpace(more int64) error {
 	if err := s.statfs(dir, &fs); err != nil {
 		return fmt.Errorf("failed to read the free space in %s: %w", dir, err)
 	}
-	if block := int64(fs.Bsize); int64(fs.Bavail)*block-more < int64(fs.Blocks)*block/10 {
+	free := int64(fs.Bavail) * int64(fs.Bsize)
+	total := int64(fs.Blocks) * int64(fs.Bsize)
+	if free-more < total/10 {
 		return fmt.Errorf("the latest changes need at least %s in %s, which would leave less than 10%% of the disk free: free up space, or back up a dump with command", api.FormatBytes(s.onDisk+more), dir)
 	}
 	return nil

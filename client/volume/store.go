@@ -328,7 +328,8 @@ func (s *Store) checkLimits(c model.VolumeChange) error {
 
 // remove removes a created volume. Its data goes to the trash, unless c.NoUndo is set, which works on a full disk too.
 func (s *Store) remove(c model.VolumeChange) (*model.VolumeDone, error) {
-	done, removed := &model.VolumeDone{Volume: s.volume(c.Name)}, s.path(".removed-"+c.Name)
+	done := &model.VolumeDone{Volume: s.volume(c.Name)}
+	removed := s.path(".removed-" + c.Name)
 	if err := dirtree.Remove(removed); err != nil {
 		return nil, err
 	}

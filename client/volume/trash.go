@@ -121,7 +121,8 @@ func checkRoom(dir, path string, copied bool) error {
 	if err := unix.Statfs(path, &disk); err != nil || isEmpty(dir) {
 		return err
 	}
-	size, free := sizeOf(context.Background(), dir), int64(disk.Bavail)*int64(disk.Bsize)
+	size := sizeOf(context.Background(), dir)
+	free := int64(disk.Bavail) * int64(disk.Bsize)
 	if copied {
 		free -= size
 	}

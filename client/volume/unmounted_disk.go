@@ -12,7 +12,8 @@ import (
 const mountPrefix = ".mount-"
 
 // BeginBackup notes that a volume has backups. It returns an error if the disk that held the volume at the previous
-// call is no longer mounted, or if its directory was swapped. Backups of the wrong one would push out the real ones.
+// call is no longer mounted, or if its directory was swapped. Backups of the wrong directory would push out the good
+// ones.
 func (s *Store) BeginBackup(v api.NodeVolume) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -29,6 +30,7 @@ func (s *Store) BeginBackup(v api.NodeVolume) error {
 	return nil
 }
 
+// expectMounted is like checkMounted, but also writes the current mount point of dir to the file named record.
 func expectMounted(dir, record string) error {
 	if err := checkMounted(dir, record); err != nil {
 		return err
@@ -49,6 +51,7 @@ func (s *Store) checkMounted(name, dir string) error {
 	return checkMounted(dir, s.path(mountPrefix+name))
 }
 
+// checkMounted returns an error if dir is below the mount point in the file named record, and that is not mounted.
 func checkMounted(dir, record string) error {
 	point, _ := os.ReadFile(record) // missing until the first expectMounted
 	h, err := inspectHost(nil)

@@ -43,7 +43,7 @@ func TestReschedule(t *testing.T) {
 		var visited []string
 		for round := range 3 {
 			var failed *api.Allocation
-			var waits *api.Evaluation
+			var eval *api.Evaluation
 			c.Eventually(fmt.Sprintf("instance %d has failed and the next one is waiting", round+1), time.Minute,
 				func(ctx context.Context) error {
 					status, _, err := c.Up().Job(ctx, "web", api.Query{})
@@ -56,10 +56,10 @@ func TestReschedule(t *testing.T) {
 					}
 					slices.SortFunc(allocs,
 						func(a, b *api.Allocation) int { return int(a.CreateIndex) - int(b.CreateIndex) })
-					waits = status.Evaluation
-					if len(allocs) != round+1 || waits == nil ||
-						waits.Status != api.EvalWaiting {
-						return fmt.Errorf("%d instances, evaluation %+v", len(allocs), waits)
+					eval = status.Evaluation
+					waiting := eval != nil && eval.Status == api.EvalWaiting
+					if len(allocs) != round+1 || !waiting {
+						return fmt.Errorf("%d instances, evaluation %+v", len(allocs), eval)
 					}
 					failed = allocs[round]
 					return nil
@@ -71,24 +71,22 @@ func TestReschedule(t *testing.T) {
 				t.Errorf("rescheduled on %s again, after %v", failed.NodeName, visited)
 			}
 			visited = append(visited, failed.NodeName)
-			if delay := waits.WakeAt.Sub(failed.ModifiedAt); delay < 59*time.Second || delay > 61*time.Second {
+			if delay := eval.WakeAt.Sub(failed.ModifiedAt); delay < 59*time.Second || delay > 61*time.Second {
 				t.Errorf("the delay is %s", delay)
 			}
 			want := fmt.Sprintf("web: 1 of 1 instance not placed: web[0] failed: rescheduling in %s (attempt %d)",
 				10*time.Second, round+1)
-			if lines := wording.Explanation(&waits.Explanations[0], waits.WakeAt.Add(-10*time.Second)); !slices.Equal(
-				lines,
-				[]string{want},
-			) {
+			lines := wording.Explanation(&eval.Explanations[0], eval.WakeAt.Add(-10*time.Second))
+			if !slices.Equal(lines, []string{want}) {
 				t.Errorf("explanation %q, want %q", lines, want)
 			}
 			leader := c.Leader()
 			leader.Crash() // the delay must not depend on the leader's in-memory state
-			c.Leader()
+			c.Leader()     // wait for the next leader
 			leader.Return()
-			time.Sleep(time.Until(waits.WakeAt) - 2*time.Second)
-			if allocs, _, err := c.Up().JobAllocations(t.Context(), "web", api.Query{}); err != nil ||
-				len(allocs) != round+1 {
+			time.Sleep(time.Until(eval.WakeAt) - 2*time.Second)
+			allocs, _, err := c.Up().JobAllocations(t.Context(), "web", api.Query{})
+			if err != nil || len(allocs) != round+1 {
 				t.Fatalf("%d instances before the end of the delay (%v)", len(allocs), err)
 			}
 			c.Eventually("the next instance is placed", 3*time.Second, func(ctx context.Context) error {
