@@ -121,7 +121,7 @@ func (r Route) authorize(p *api.Permissions, req *http.Request) error {
 	return p.Require(r.Capability, api.AllNamespaces)
 }
 
-func (r Route) onlyLooks() bool { return r.Scope == ScopeCaller || r.Capability.IsReadOnly() }
+func (r Route) isReadOnly() bool { return r.Scope == ScopeCaller || r.Capability.IsReadOnly() }
 
 func (r Route) auditEntry(req *http.Request) api.AuditEntry {
 	caller, _ := api.CallerFrom(req.Context())
@@ -140,7 +140,7 @@ func cancelWhenRoleEnds(ctx context.Context, cancel context.CancelCauseFunc, a A
 	for {
 		changed := a.GrantsChanged()
 		current := a.Permissions(caller)
-		if marked := p.NewlyLockedOutOf(current.HostNamespaces); marked != "" && !route.onlyLooks() {
+		if marked := p.NewlyLockedOutOf(current.HostNamespaces); marked != "" && !route.isReadOnly() {
 			cancel(api.Errorf(api.CodeRoleEnded, "namespace %s now has host access, which locks %s out", marked, p.Who))
 			return
 		}

@@ -90,7 +90,7 @@ func (f *fetch) build(ctx context.Context, dir string, fill func(context.Context
 		return "", err
 	}
 	defer root.Close()
-	t := &tree{root: root, disk: f}
+	t := &tree{root: root, fetch: f}
 	if err := fill(ctx, t); err != nil {
 		return "", err
 	}
@@ -106,7 +106,7 @@ func (f *fetch) fromStore(ctx context.Context, t *tree) error {
 		return refuse("image %s is not an artifact", api.ShortDigest(f.Digest))
 	}
 	layer := manifest.Layers[0]
-	if err := f.fits(layer.Size); err != nil {
+	if err := f.checkRoom(layer.Size); err != nil {
 		return err
 	}
 	blob, err := f.Images.OpenBlob(ctx, f.Digest, layer.Digest)
@@ -124,8 +124,8 @@ func (f *fetch) fromStore(ctx context.Context, t *tree) error {
 	return cmp.Or(transferErr, err)
 }
 
-// fits checks that n more bytes leave room for the agent's state and for logs.
-func (f *fetch) fits(n int64) error {
+// checkRoom checks that n more bytes leave room for the agent's state and for logs.
+func (f *fetch) checkRoom(n int64) error {
 	size, free, err := f.cfg.Disk()
 	if err != nil {
 		return err

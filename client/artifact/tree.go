@@ -37,7 +37,7 @@ const (
 // For the exception, see api.Artifact.KeepsModes.
 type tree struct {
 	root    *os.Root
-	disk    *fetch
+	fetch   *fetch
 	size    int64
 	entries int
 	links   []symlink // created last, so that nothing is written through one
@@ -122,7 +122,7 @@ func (t *tree) addZip(file *os.File, watch func(io.Reader) io.Reader) error {
 	if err != nil {
 		return err
 	}
-	limited := &zipFile{ReaderAt: file, left: t.disk.limits.zipList, headersLeft: maxEntries}
+	limited := &zipFile{ReaderAt: file, left: t.fetch.limits.zipList, headersLeft: maxEntries}
 	archive, err := zip.NewReader(limited, size)
 	if err != nil {
 		return err
@@ -172,7 +172,7 @@ func (t *tree) add(dir string, h *tar.Header, content io.Reader) error {
 	if err == nil {
 		err = t.create(dir, name, h, content)
 	}
-	if err == nil && t.disk.KeepsModes() {
+	if err == nil && t.fetch.KeepsModes() {
 		err = t.setPermissions(name, h)
 	}
 	if err != nil && !isRefusal(err) {
@@ -230,7 +230,7 @@ func (t *tree) count() error {
 	if t.entries > maxEntries || len(t.links) > maxLinks {
 		return refuse("the archive has more than %d entries or %d links", maxEntries, maxLinks)
 	}
-	return t.disk.fits(entryCost)
+	return t.fetch.checkRoom(entryCost)
 }
 
 // addDir also creates and counts the parents that the archive doesn't list.
@@ -255,7 +255,7 @@ func (t *tree) addFile(name string, content io.Reader, announced int64) error {
 	if err := checkSize(t.size + announced); err != nil {
 		return err
 	}
-	if err := t.disk.fits(announced); err != nil {
+	if err := t.fetch.checkRoom(announced); err != nil {
 		return err
 	}
 	file, err := t.root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
@@ -268,7 +268,7 @@ func (t *tree) addFile(name string, content io.Reader, announced int64) error {
 		if err := checkSize(t.size); err != nil {
 			return n, err
 		}
-		if err := t.disk.fits(int64(n)); err != nil {
+		if err := t.fetch.checkRoom(int64(n)); err != nil {
 			return n, err
 		}
 		return n, err
@@ -295,7 +295,7 @@ func (t *tree) finish() error {
 			return badLink(l.name)
 		}
 	}
-	if t.disk.KeepsModes() { // Only a container follows these links, within its own files.
+	if t.fetch.KeepsModes() { // Only a container follows these links, within its own files.
 		return nil
 	}
 	for _, l := range t.links {

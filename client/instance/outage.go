@@ -246,9 +246,9 @@ func (e AddressChanged) apply(a *State, _ *Policy, _ time.Time) {
 	a.Due = time.Time{} // Earlier starts may have failed because the old address was gone.
 }
 
-// followClock corrects a start time that is in the future because the machine's clock has been set back. The instance
-// could not become healthy before that time.
-func (a *State) followClock(now time.Time) {
+// correctStartTime corrects a start time that is in the future because the machine's clock has been set back. The
+// instance could not become healthy before that time.
+func (a *State) correctStartTime(now time.Time) {
 	if a.Stage == StageRunning && a.Status.StartedAt > now.Add(clockSlack).UnixMilli() {
 		a.setStatus(func(s *model.AllocationStatus) { s.StartedAt = now.UnixMilli() })
 	}

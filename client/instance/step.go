@@ -88,7 +88,7 @@ func (a *State) step(event Event, p *Policy, now time.Time) {
 		a.stepHooks(e, p, now)
 		a.checkDeadlines(p, now)
 	}
-	a.followClock(now)
+	a.correctStartTime(now)
 	a.updateHealth(event, p, now)
 	a.updateReload(p, now)
 }

@@ -85,7 +85,7 @@ func (o *Opened) load(dir *Dir) error {
 	options := o.options // The saver must not keep the loaded state in memory.
 	o.Saver = newSaver(options.Log, func(damaged bool) (Store, error) { return options.createStore(dir, id, damaged) })
 	if st != nil {
-		o.Saver.st = options.ownStore(st, id)
+		o.Saver.st = options.configureStore(st, id)
 	}
 	return nil
 }
@@ -101,10 +101,10 @@ func (o Options) createStore(dir *Dir, nodeID string, damaged bool) (Store, erro
 	if err != nil {
 		return nil, err
 	}
-	return o.ownStore(st, nodeID), nil
+	return o.configureStore(st, nodeID), nil
 }
 
-func (o Options) ownStore(st *BoltStore, nodeID string) *BoltStore {
+func (o Options) configureStore(st *BoltStore, nodeID string) *BoltStore {
 	st.node = nodeID
 	st.db.NoSync = o.Dev // In dev mode, the state doesn't need to survive a crash.
 	return st

@@ -66,8 +66,8 @@ func (s *Service) awaitRehearsal(ctx context.Context, id api.ID) error {
 	}
 }
 
-// hasBackups reports false while a rehearsal waits for a backup.
-func (s *Service) hasBackups(r *runner.Loop, a *instance.Allocation) bool {
+// hasAllBackups returns false while a rehearsal waits for a backup.
+func (s *Service) hasAllBackups(r *runner.Loop, a *instance.Allocation) bool {
 	v := r.Job(a).Rehearsal()
 	if v == nil {
 		return true

@@ -56,7 +56,7 @@ func New(cfg Config) *Service {
 
 // Feature reports the volumes of an instance that has stopped, and lets a rehearsal wait for its backups.
 func (s *Service) Feature() *runner.Feature {
-	return &runner.Feature{Stopping: s.reportAfterStop, MayStart: s.hasBackups,
+	return &runner.Feature{Stopping: s.reportAfterStop, MayStart: s.hasAllBackups,
 		Forgotten: func(_ *runner.Loop, id api.ID) { delete(s.rehearsed, id) }}
 }
 

@@ -78,8 +78,8 @@ func (c contacts) silent(now time.Time) string {
 	return strings.Join(addresses, " ")
 }
 
-// poke sends a packet through the tunnel. The device's counters show whether it arrives.
-func poke(from, to netip.Addr) {
+// sendProbe sends a packet through the tunnel. The device's counters show whether it arrives.
+func sendProbe(from, to netip.Addr) {
 	conn, err := net.DialUDP("udp4", &net.UDPAddr{IP: from.AsSlice()},
 		&net.UDPAddr{IP: to.AsSlice(), Port: discardPort})
 	if err == nil {
@@ -110,7 +110,7 @@ func (t *Tunnel) Probe(ctx context.Context, peers []netip.Addr) []netip.Addr {
 			return silent
 		}
 		for _, address := range silent {
-			poke(t.Network().Address, address)
+			sendProbe(t.Network().Address, address)
 		}
 		signal.Pause(ctx, pause)
 		var after map[netip.Addr]int64

@@ -150,7 +150,7 @@ func (t *Tunnel) startHandshakes(peers peerSet) {
 	greetAll := t.hadPeers && len(peers) <= fewPeers
 	for _, p := range peers {
 		if _, recent := t.saved.Recent[p.address]; recent || greetAll {
-			poke(t.saved.Network.Address, p.address)
+			sendProbe(t.saved.Network.Address, p.address)
 		}
 	}
 }
@@ -164,7 +164,7 @@ func (t *Tunnel) observe(peers peerSet) {
 			recent[p.address] = p.endpoint
 		}
 		if t.contacts[key].abandoned(now) {
-			poke(t.saved.Network.Address, p.address) // to notice when the peer is back
+			sendProbe(t.saved.Network.Address, p.address) // to notice when the peer is back
 		}
 	}
 	if !maps.Equal(recent, t.saved.Recent) {

@@ -240,7 +240,7 @@ func TestRemovedPeerIsSilent(t *testing.T) {
 	}
 	formCluster(b, c)
 	waittest.Eventually(t, "the node reports the peer", netnstest.Patience, func() error {
-		poke(private(1), private(2))
+		sendProbe(private(1), private(2))
 		a.check()
 		if !slices.Equal(a.describe().SilentPeers(), peers[:1]) {
 			return fmt.Errorf("got %v", a.describe().Attributes)

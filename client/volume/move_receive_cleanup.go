@@ -23,9 +23,9 @@ type transfer struct {
 	failure       error // non-retryable error, if any
 }
 
-// accept returns an error if the node cannot receive the named volume. A move may replace an empty volume but never
-// overwrites data.
-func (s *Store) accept(c model.VolumeChange) error {
+// checkCanReceive returns an error if the node cannot receive the named volume. A move may replace an empty volume but
+// never overwrites data.
+func (s *Store) checkCanReceive(c model.VolumeChange) error {
 	name := c.Name
 	if s.isConfigured(name) {
 		return api.Errorf(api.CodeConflict,
@@ -45,7 +45,7 @@ func (s *Store) accept(c model.VolumeChange) error {
 // Receive creates a volume from a stream written by migrate.Pack. c.Request is the move ID. Receive returns
 // CodeUnavailable if the stream is interrupted and CodeConflict if the failure is not retryable.
 func (s *Store) Receive(c model.VolumeChange, data io.Reader) error {
-	t, err := s.beginTransfer(c, func() error { return s.accept(c) })
+	t, err := s.beginTransfer(c, func() error { return s.checkCanReceive(c) })
 	if err != nil {
 		return err
 	}

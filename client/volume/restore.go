@@ -111,9 +111,9 @@ func (s *Store) planRestore(o rpc.RestoreOrder, dir string) (replacement, error)
 		if err := s.checkMounted(c.Name, resolve(s.dir)); err != nil {
 			return r, err
 		}
-		return r, s.accept(c)
+		return r, s.checkCanReceive(c)
 	}
-	if err := s.acceptReplacement(o, dir); err != nil || c.NoUndo {
+	if err := s.prepareReplacement(o, dir); err != nil || c.NoUndo {
 		return r, err
 	}
 	t, err := s.prepareTrash(c.Name, c.Request)
@@ -212,8 +212,9 @@ func (s *Store) workDir(name string) string {
 	return s.path(restoreDir + "-" + name)
 }
 
-// acceptReplacement checks in advance for problems that would stop the replacement when it can no longer be undone.
-func (s *Store) acceptReplacement(o rpc.RestoreOrder, dir string) error {
+// prepareReplacement checks in advance for problems that would stop the replacement when it can no longer be undone.
+// It also finishes an interrupted replacement, and drops the record of an abandoned one.
+func (s *Store) prepareReplacement(o rpc.RestoreOrder, dir string) error {
 	name := o.Change.Name
 	if s.isConfigured(name) {
 		usable, _ := s.guard.filter(s.static)

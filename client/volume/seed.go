@@ -79,14 +79,15 @@ func (s *Store) ApplySeed(ctx context.Context, v *api.NodeVolume, o SeedOrder) e
 	if onlyRoot && !isEmpty(v.Path) {
 		return nil // A seed without files never empties a volume. Its source directory may just be missing.
 	}
-	if ok, err := o.mayReplace(ctx, v, r); !ok {
+	if ok, err := o.stopWritersAndCompare(ctx, v, r); !ok {
 		return err
 	}
 	return s.replaceWithSeed(ctx, v, l, o, r)
 }
 
-// mayReplace stops the writers before it compares, because a database may only write its files when it stops.
-func (o SeedOrder) mayReplace(ctx context.Context, v *api.NodeVolume, r seedRecord) (bool, error) {
+// stopWritersAndCompare reports whether the volume still has nothing but the seed in r. It stops the writers first,
+// because a database may only write its files when it stops.
+func (o SeedOrder) stopWritersAndCompare(ctx context.Context, v *api.NodeVolume, r seedRecord) (bool, error) {
 	if err := o.StopWriters(ctx); err != nil {
 		return false, err
 	}
@@ -141,7 +142,7 @@ func (s *Store) replaceWithSeed(ctx context.Context, v *api.NodeVolume, l seed.L
 	if err := s.Restore(rpc.RestoreOrder{Change: c, Root: root}, fill); err != nil {
 		return err
 	}
-	ok, err := o.mayReplace(ctx, v, old) // An instance may have started during the download.
+	ok, err := o.stopWritersAndCompare(ctx, v, old) // An instance may have started during the download.
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !ok {

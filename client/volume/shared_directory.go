@@ -67,7 +67,7 @@ func (g *Guard) checkShared(path, record string) error {
 		return fmt.Errorf("%s is empty and not mounted: mount it, or create a file in it if this machine is the file server",
 			path)
 	}
-	return expectMounted(resolve(path), record)
+	return checkAndRecordMount(resolve(path), record)
 }
 
 // neverMounted reports whether dir is an empty directory on a local disk, of which there is no record yet. A shared

@@ -74,12 +74,12 @@ func (s *Sizes) record(id volumeID, size int64, took time.Duration) {
 	m.due = now.Add(took * sizeRestFactor * time.Duration(len(s.known)))
 	refill := max(0, s.fullAt.Sub(now)) + sizeRefill
 	if size != 0 {
-		newPeak := size > m.peak && differs(m.peak, size)
+		newPeak := size > m.peak && differsEnough(m.peak, size)
 		switch {
 		case m.peak == 0 || newPeak:
 			m.reported = size
 			m.peak = size
-		case differs(m.reported, size) && refill <= sizeBurst*sizeRefill:
+		case differsEnough(m.reported, size) && refill <= sizeBurst*sizeRefill:
 			m.reported = size
 			s.fullAt = now.Add(refill)
 		}
@@ -87,7 +87,7 @@ func (s *Sizes) record(id volumeID, size int64, took time.Duration) {
 	s.known[id] = m
 }
 
-func differs(old, size int64) bool {
+func differsEnough(old, size int64) bool {
 	return max(size-old, old-size) >= max(old/sizeTolerance, minSizeChange)
 }
 

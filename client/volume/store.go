@@ -132,7 +132,7 @@ func (s *Store) Change(c model.VolumeChange) (*model.VolumeDone, error) {
 	case model.VolumeInstall:
 		return s.install(c)
 	case model.VolumeAccept:
-		err = s.accept(c)
+		err = s.checkCanReceive(c)
 	case model.VolumeDiscard:
 		err = s.discard(c)
 	case model.VolumeRetire:

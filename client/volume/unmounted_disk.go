@@ -21,7 +21,7 @@ func (s *Store) BeginBackup(v api.NodeVolume) error {
 		r.BackedUp = true
 		s.saveObserved(v.Name, r)
 	}
-	if err := expectMounted(resolve(v.Path), s.path(mountPrefix+v.Name)); err != nil {
+	if err := checkAndRecordMount(resolve(v.Path), s.path(mountPrefix+v.Name)); err != nil {
 		return err
 	}
 	if s.swapped(s.record(v.Name), v.Path) {
@@ -30,8 +30,8 @@ func (s *Store) BeginBackup(v api.NodeVolume) error {
 	return nil
 }
 
-// expectMounted is like checkMounted, but also writes the current mount point of dir to the file named record.
-func expectMounted(dir, record string) error {
+// checkAndRecordMount is like checkMounted, but also writes the current mount point of dir to the file named record.
+func checkAndRecordMount(dir, record string) error {
 	if err := checkMounted(dir, record); err != nil {
 		return err
 	}
@@ -53,7 +53,7 @@ func (s *Store) checkMounted(name, dir string) error {
 
 // checkMounted returns an error if dir is below the mount point in the file named record, and that is not mounted.
 func checkMounted(dir, record string) error {
-	point, _ := os.ReadFile(record) // missing until the first expectMounted
+	point, _ := os.ReadFile(record) // missing until the first checkAndRecordMount
 	h, err := inspectHost(nil)
 	if err != nil {
 		return err
