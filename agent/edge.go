@@ -101,7 +101,7 @@ func keepHelperSmall() {
 
 // StopEdge stops the edge process that an agent has left running, and reports whether there was one. If dataDir is
 // empty, the default directory is used. StopEdge fails if the agent is still running. It also removes the tunnel.
-// For guarded, see edge.StopGuarded.
+// For the result, see edge.StopGuarded.
 func StopEdge(dataDir string) (running, guarded bool, err error) {
 	c := config.Config{DataDir: dataDir}
 	if err := c.CompleteDataDir(); err != nil {
