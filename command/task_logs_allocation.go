@@ -14,7 +14,7 @@ import (
 // instance's logs is enough.
 func allocationLogs(ctx context.Context, s *cli.Session, cluster api.Cluster, id string,
 	request api.LogRequest) (err error) {
-	to := io.WriteCloser(cli.NopCloser{s.Stdout})
+	to := io.WriteCloser(cli.NopCloser{Writer: s.Stdout})
 	if s.IsTerminal() {
 		to = &logmerge.Splitter{OnLine: func(line []byte, _ int) error {
 			_, err := io.WriteString(s.Stdout, cli.PrintableColors(string(line))+"\n")
