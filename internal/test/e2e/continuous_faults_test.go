@@ -35,7 +35,8 @@ func withLedger(t *testing.T, servers int, test func(f *backupFleet)) {
 	f.does("run", write(t, "ledger.hcl", ledgerTask))
 	f.awaitContinuous()
 	f.does(inLedger("pgbench", "-iq")...)
-	f.sql(createOrders)
+	f.does(inLedger("pgbench", "-n", "-t", "20")...) // checkLedger needs a history.
+	f.storedMoment(createOrders)
 	test(f)
 	f.awaitLedger()
 }
@@ -186,31 +187,38 @@ func (f *backupFleet) loseLedgerNode() {
 // TestContinuousStoreHangs checks that a hanging store causes a reported gap, and doesn't fill the database's disk.
 func TestContinuousStoreHangs(t *testing.T) {
 	withLedger(t, 1, func(f *backupFleet) {
-		f.sql("ALTER SYSTEM SET max_slot_wal_keep_size = '32MB'", "SELECT pg_reload_conf()")
-		orders := f.startOrders()
-		blocked, unblock := context.WithCancel(t.Context())
-		defer unblock()
-		defer f.intercept(func(http.ResponseWriter, *http.Request) bool {
-			<-blocked.Done()
-			return false
-		})()
-		f.showsProblem("Continuous backup is behind")
-		awaitText(t, "the webhook", "ledger", f.messages.String)
-		awaitOrders(t, orders, 40)
-		inGap := time.Now().Format(time.RFC3339)
-		for range 15 {
-			f.sql("SELECT txid_current()", "SELECT pg_switch_wal()", "CHECKPOINT")
-		}
-		if size, _ := strconv.Atoi(f.sql("SELECT sum(size) FROM pg_ls_waldir()")); size == 0 || size > 112<<20 {
-			t.Errorf("the log takes %d bytes", size)
-		}
-		unblock()
-		awaitText(t, "the webhook", "has a gap", f.messages.String)
-		f.awaitContinuous()
-		f.storedMoment()
+		inGap := f.causeGap()
 		f.failsWith(1, "the log has a gap", restoreLedger("-at", inGap, "ledger")...)
 		t.Log(f.says(0, "Last Gap", "volume", "status", "ledger"), f.does("volume", "backup", "list"))
 	})
+}
+
+// causeGap makes the store hang until the database drops its log, and waits for the next archive. It returns a moment
+// in the gap.
+func (f *backupFleet) causeGap() string {
+	f.sql("ALTER SYSTEM SET max_slot_wal_keep_size = '32MB'", "SELECT pg_reload_conf()")
+	orders := f.startOrders()
+	blocked, unblock := context.WithCancel(f.t.Context())
+	defer unblock()
+	defer f.intercept(func(http.ResponseWriter, *http.Request) bool {
+		<-blocked.Done()
+		return false
+	})()
+	f.showsProblem("Continuous backup is behind")
+	awaitText(f.t, "the webhook", "ledger", f.messages.String)
+	awaitOrders(f.t, orders, 40)
+	inGap := time.Now().Format(time.RFC3339)
+	for range 15 {
+		f.sql("SELECT txid_current()", "SELECT pg_switch_wal()", "CHECKPOINT")
+	}
+	if size, _ := strconv.Atoi(f.sql("SELECT sum(size) FROM pg_ls_waldir()")); size == 0 || size > 112<<20 {
+		f.t.Errorf("the log takes %d bytes", size)
+	}
+	unblock()
+	awaitText(f.t, "the webhook", "has a gap", f.messages.String)
+	f.awaitContinuous()
+	f.storedMoment()
+	return inGap
 }
 
 // pieces returns the files of the newest archive, and the number of archives.
@@ -231,12 +239,7 @@ func (f *backupFleet) pieces() (newest []string, archives int) {
 // TestContinuousTrimsLog checks that the log expires with the backups that need it.
 func TestContinuousTrimsLog(t *testing.T) {
 	withLedger(t, 1, func(f *backupFleet) {
-		f.storedMoment()
-		f.does(restoreLedger("ledger", "latest")...) // A restore starts a second archive.
-		f.awaitContinuous()
-		f.sql("SELECT txid_current()", "SELECT pg_switch_wal()")
-		f.storedMoment()
-
+		f.causeGap() // It leaves two archives.
 		before, archives := f.pieces()
 		f.backUp("ledger")
 		f.does("volume", "backup", "expire", "ledger", "all")
