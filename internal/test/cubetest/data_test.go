@@ -164,8 +164,24 @@ func (o *operator) history() {
 	for _, a := range o.apps {
 		o.step(o.bringBack, a)
 		o.step(o.checkBackups, a)
+		o.resumeTimedOutUpdate(a)
 	}
 	o.checkClosed(o.hasSpareCopy, o.isOnLostNode, o.wasWiped, o.getsNoWrites, isStrandedPreview, wasFailedByHand)
+}
+
+// resumeTimedOutUpdate follows the advice for an update that ran out of time while its machine was off. The update
+// stays failed until somebody resumes it, even if its instances have started since.
+func (o *operator) resumeTimedOutUpdate(a *app) {
+	status := o.jobOf(a)
+	if o.failed() || status == nil || status.Summary.Status != api.JobUpdateFailed {
+		return
+	}
+	timedOut := func(open alarm) bool {
+		return open.kind == api.KindUpdateFailed && open.name == status.Job.Name && !wasFailedByHand(open)
+	}
+	if slices.ContainsFunc(o.pager.alarms(), timedOut) {
+		o.insist("deployment resume " + status.Job.Name)
+	}
 }
 
 // wasFailedByHand reports whether an alarm is about an update that the operator has stopped. Its app may run anyway.
