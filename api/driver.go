@@ -78,6 +78,7 @@ var driverTypes = []driverType{
 			{"tmpfs", OptionList, "Paths at which to mount an empty in-memory file system."},
 			{"tty", OptionBool, "Give the program a terminal."},
 			{"ulimits", OptionMap, "Process limits such as nofile, each as a number or as soft:hard."},
+			{"unset_env", OptionList, "Variables of the image to remove."},
 			{"userns_mode", OptionString, "Set to host to opt out of Docker's user namespace."},
 			{"uts_mode", OptionString, "Set to host to share the node's hostname."},
 		},

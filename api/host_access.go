@@ -73,7 +73,7 @@ func isHarmlessOption(option, value string) bool {
 	switch option {
 	case "allow_setuid", "cap_drop", "container_name", "cpuset", "dns", "dns_options", "dns_search", "domainname",
 		"entrypoint", "extra_hosts", "force_pull", "group_add", "hostname", "init", "labels", "log_max_files",
-		"log_max_size", "read_only", "runtime", "shm_size", "stdin_open", "tmpfs", "tty", "ulimits":
+		"log_max_size", "read_only", "runtime", "shm_size", "stdin_open", "tmpfs", "tty", "ulimits", "unset_env":
 		return true
 	case "cap_add":
 		return slices.Contains(defaultCapabilities[:], LinuxCapability(value))

@@ -133,7 +133,6 @@ func TestComposeFileAloneMakesAProject(t *testing.T) {
 		d.write(".env", "COMPOSE_FILE=base.yaml:prod.yaml")
 		u.t.Chdir(d.dir)
 		u.types(0, "run", "-detach", "-accept-host-access", "shop")
-		u.complains("unlike under Compose: MAYBE")
 		if j := u.job("shop").Job; len(j.Tasks) != 2 || !strings.Contains(fmt.Sprint(j.Tasks[0].Config), "SCMP_ACT") {
 			u.t.Errorf("got %+v", j.Tasks[0])
 		}

@@ -47,6 +47,8 @@ type Options struct {
 	Exists func(path string) bool
 	// Deployed returns the project's job, or nil if there is none. Without it, only the profiles choose the services.
 	Deployed func(project string) (*api.JobStatus, error)
+	// Warn gets the warnings about variables that are not set, also if the project then fails to load. It may be nil.
+	Warn func(text string)
 }
 
 // File is a Compose file.
@@ -61,7 +63,6 @@ type Project struct {
 	SecretFiles []string // the absolute paths of the env files and the files of secrets
 	FromShell   []string // the variables that the project took from Options.Shell
 	Kept        []string // the services that are only included because they are running
-	Unset       []string // the variables that are empty because nothing sets them
 }
 
 // Find returns the path of the file that Compose would start from in dir, or "".
@@ -152,6 +153,7 @@ func Load(ctx context.Context, o Options) (*Project, error) {
 	if err != nil {
 		return nil, err
 	}
+	defer l.variables.unset.report(l.files, o.Warn)
 	refs := newReferences(l.files, l.variables)
 	defer refs.close()
 	p, err := l.run(ctx, start, refs)
@@ -180,7 +182,6 @@ func Load(ctx context.Context, o Options) (*Project, error) {
 		SecretFiles: secretFiles,
 		Kept:        kept,
 		FromShell:   slices.Sorted(maps.Keys(l.variables.fromShell)),
-		Unset:       slices.Sorted(maps.Keys(l.variables.unset)),
 	}, nil
 }
 

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/compose-spec/compose-go/v2/dotenv"
 	"github.com/compose-spec/compose-go/v2/loader"
 	"github.com/compose-spec/compose-go/v2/schema"
 	"github.com/compose-spec/compose-go/v2/types"
@@ -251,6 +252,7 @@ func (r *references) include(dir string, entry types.IncludeConfig) (any, error)
 func (r *references) copyEnv(list []types.EnvFile) ([]any, error) {
 	const none = "/dev/null" // compose-go skips it on every system.
 	copies := []any{none}
+	values := map[string]string{}
 	for _, f := range list {
 		for i, path := range jobspec.EnvFileNames(filepath.ToSlash(f.Path), r.files.options.Namespace) {
 			if path == none {
@@ -262,6 +264,11 @@ func (r *references) copyEnv(list []types.EnvFile) ([]any, error) {
 			}
 			text, err := r.files.readEnv(filepath.FromSlash(path))
 			if err != nil {
+				return nil, err
+			}
+			// compose-go reads the copy itself, but it doesn't warn, and its errors quote the values.
+			file := envFile{name: r.files.shorten(path), text: text}
+			if err := file.parse(values, dotenv.LookupFn(r.variables.scope), r.variables.unset); err != nil {
 				return nil, err
 			}
 			copied, err := r.write(path, []byte(text))

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/compose-spec/compose-go/v2/dotenv"
 	"github.com/compose-spec/compose-go/v2/template"
 	"github.com/compose-spec/compose-go/v2/types"
 
@@ -29,15 +28,16 @@ type variables struct {
 	origins map[string]string // the env files that set the values
 	hidden  convert.HiddenValues
 
-	scope            template.Mapping // the variables of the file that compose-go is reading
-	marked           string           // the text of the last substitution, with markers
-	written          map[string]bool  // the values that the hooks have seen, so that they need no further hiding
-	fromShell, unset map[string]bool
+	scope     template.Mapping // the variables of the file that compose-go is reading
+	marked    string           // the text of the last substitution, with markers
+	written   map[string]bool  // the values that the hooks have seen, so that they need no further hiding
+	fromShell map[string]bool
+	unset     *unsetVariables
 }
 
 func newVariables(o Options, f *files, dir string) (*variables, error) {
 	v := &variables{options: o, files: f, values: map[string]string{}, origins: map[string]string{},
-		written: map[string]bool{}, fromShell: map[string]bool{}, unset: map[string]bool{}}
+		written: map[string]bool{}, fromShell: map[string]bool{}, unset: newUnsetVariables()}
 	maps.Copy(v.values, o.Shell)
 	maps.Copy(v.values, o.Variables)
 	named := v.setting("COMPOSE_ENV_FILES")
@@ -85,21 +85,30 @@ func (v *variables) substitute(text string, lookup template.Mapping) (string, er
 	}
 	plain, err := template.Substitute(text, lookup)
 	if err != nil {
-		return "", err
+		return "", substitutionError(text, lookup)
 	}
+	v.unset.noteText(text, lookup)
 	v.marked, err = template.Substitute(text, func(name string) (string, bool) {
 		value, set := lookup(name)
-		if !set && !handlesUnset(text, name) {
-			v.unset[name] = true
-		}
 		return v.hide(name, value), set
 	})
 	return plain, err
 }
 
-// handlesUnset reports whether text expects that the variable may be unset, as ${NAME:-default} and ${NAME+value} do.
-func handlesUnset(text, name string) bool {
-	return regexp.MustCompile(`\{` + regexp.QuoteMeta(name) + `:?[-+]`).MatchString(text)
+// substitutionError says why the variables of a text can't be substituted. compose-go's error would quote an invalid
+// text, which may be a password, and the values of the variables in the message of ${NAME:?message}.
+func substitutionError(text string, lookup template.Mapping) error {
+	_, err := template.Substitute(text, func(name string) (string, bool) {
+		value, set := lookup(name)
+		if value != "" {
+			value = "${" + name + "}"
+		}
+		return value, set
+	})
+	if missing, ok := errors.AsType[*template.MissingRequiredError](err); ok {
+		return missing
+	}
+	return errors.New("a ${ starts no valid variable: write ${NAME}, or $$ for a plain $")
 }
 
 func (v *variables) addHooks(h hooks) {
@@ -249,8 +258,9 @@ func (v *variables) readFile(f types.EnvFile, found map[string]convert.HiddenVal
 		for name, earlier := range found {
 			values[name] = earlier.Value
 		}
-		if err := parseEnvFile(text, f.Format, values, lookup); err != nil {
-			return fmt.Errorf("%s: %w", v.files.shorten(path), err)
+		file := envFile{name: v.files.shorten(path), text: text, format: f.Format}
+		if err := file.parse(values, lookup, v.unset); err != nil {
+			return err
 		}
 		// A task file parses an env file on its own, without other variables. So only record this file as a value's
 		// origin if that gives the same value.
@@ -265,35 +275,6 @@ func (v *variables) readFile(f types.EnvFile, found map[string]convert.HiddenVal
 				found[name] = convert.HiddenValue{Name: name, Value: value, File: origin}
 			}
 		}
-	}
-	return nil
-}
-
-func parseEnvFile(text, format string, values map[string]string, lookup dotenv.LookupFn) error {
-	switch format {
-	case "":
-		err := dotenv.ParseWithFormat(strings.NewReader(text), "", values, lookup, "")
-		if missing, ok := errors.AsType[*template.MissingRequiredError](err); ok {
-			return missing
-		}
-		if err != nil { // The message would quote the value.
-			where := cmp.Or(regexp.MustCompile(`line \d+`).FindString(err.Error()), "a line")
-			return fmt.Errorf("%s is invalid: write NAME=value, and put a value with a $ in single quotes", where)
-		}
-	case "raw": // This is the format of 'docker run --env-file'.
-		for line := range strings.Lines(text) {
-			line = strings.TrimRight(line, "\r\n")
-			line = strings.TrimLeft(line, " \t")
-			name, value, set := strings.Cut(line, "=")
-			if !set {
-				value, set = lookup(name)
-			}
-			if set && !strings.HasPrefix(name, "#") {
-				values[name] = value
-			}
-		}
-	default:
-		return fmt.Errorf("unknown format %.40q: use raw, or remove it", format)
 	}
 	return nil
 }

@@ -99,6 +99,7 @@ func (v *Inputs) loadCompose(ctx context.Context, s *cli.Session, file Source) (
 			return cli.JobIfAny(ctx, cluster, composeJobName(o.Namespace, project))
 		}
 	}
+	o.Warn = func(text string) { fmt.Fprintf(s.Stderr, "Warning: %s\n", cli.Printable(text)) }
 	p, err := compose.Load(ctx, o)
 	if err != nil {
 		return nil, cli.Failed(err, "reading the Compose project")
@@ -111,9 +112,6 @@ func (v *Inputs) loadCompose(ctx context.Context, s *cli.Session, file Source) (
 	if len(p.FromShell) > 0 {
 		fmt.Fprintf(s.Stderr, "Using %s from your shell's environment\n",
 			cli.Printable(strings.Join(p.FromShell, ", ")))
-	}
-	if len(p.Unset) > 0 {
-		fmt.Fprintf(s.Stderr, "Warning: not set, and so empty: %s\n", cli.Printable(brief.List(p.Unset, 10)))
 	}
 	return p, nil
 }
@@ -153,7 +151,6 @@ func (c *composeInput) checkJobs(ctx context.Context, s *cli.Session, cluster ap
 		c.current = current
 		err = c.job.CheckCurrent(current)
 	} else {
-		c.noteUnset(s)
 		volumes, _, err = cluster.ListVolumes(ctx, api.Query{})
 	}
 	if err != nil {
@@ -176,23 +173,6 @@ func (c *composeInput) checkJobs(ctx context.Context, s *cli.Session, cluster ap
 		}
 		return c.checkSharedFiles(ctx, s, name, added, other)
 	})
-}
-
-// noteUnset lists the services' environment variables that have no value. Compose removes such a variable even if the
-// image sets it, but Cube keeps the image's value.
-func (c *composeInput) noteUnset(s *cli.Session) {
-	unset := map[string]bool{}
-	for _, service := range c.project.Services {
-		for name, value := range service.Environment {
-			if value == nil {
-				unset[name] = true
-			}
-		}
-	}
-	if len(unset) > 0 {
-		fmt.Fprintf(s.Stderr, "Not set, so an image's own value applies, unlike under Compose: %s\n",
-			cli.Printable(brief.List(cli.SortedKeys(unset), 10)))
-	}
 }
 
 // addedMounts returns the mounts of a project that its job lacks. current may be nil.

@@ -40,6 +40,7 @@ func (s *service) writeOptions() {
 		{"dns_search", "", spec.DNSSearch},
 		{"dns_options", "dns_opt", spec.DNSOpts},
 		{"extra_hosts", "", slices.Sorted(slices.Values(spec.ExtraHosts.AsList(":")))},
+		{"unset_env", "environment", withoutValue(spec.Environment)},
 	}
 	for _, o := range lists {
 		s.set(c, o.name, s.expressionList(o.items), cmp.Or(o.from, o.name))
@@ -70,6 +71,12 @@ func (s *service) writeOptions() {
 	s.writeSecurityOptions()
 	s.writeNamespaces()
 	s.writeLogging()
+}
+
+// withoutValue returns the variables that a service only names, and that nothing sets. Compose removes them from the
+// container, even if the image sets them.
+func withoutValue(env types.MappingWithEquals) []string {
+	return slices.DeleteFunc(sortedKeys(env), func(name string) bool { return name == "" || env[name] != nil })
 }
 
 // hostname returns a hostname that stays the same across restarts. Programs such as RabbitMQ store their data under it.

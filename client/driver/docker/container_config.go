@@ -22,6 +22,11 @@ func (d *Driver) containerConfig(c *driver.Config, o *options) *container.Config
 	for _, k := range slices.Sorted(maps.Keys(set)) {
 		env = append(env, k+"="+set[k])
 	}
+	for _, name := range o.unsetEnv {
+		if _, isSet := set[name]; !isSet {
+			env = append(env, name) // For Docker, a name alone removes the image's value.
+		}
+	}
 	var command []string
 	if c.Command != "" {
 		command = append(command, c.Command)

@@ -45,7 +45,8 @@ func everything() *driver.Config {
 			"runtime":      "runsc",
 			"read_only":    true, "tmpfs": []any{"/tmp", "/run:size=64m"},
 			"shm_size": "256MiB", "sysctls": map[string]any{"net.core.somaxconn": "1024"},
-			"ulimits": map[string]any{"nofile": "1024:4096", "memlock": "unlimited"},
+			"ulimits":   map[string]any{"nofile": "1024:4096", "memlock": "unlimited"},
+			"unset_env": []any{"A", "MODE", "NVIDIA_VISIBLE_DEVICES"},
 		},
 	}
 }
@@ -123,7 +124,7 @@ func TestContainer(t *testing.T) {
 		{"raw", host.PortBindings["20002/tcp"][0].HostPort, "20002"},
 		{"command", []string(in.Cmd), []string{"serve", "-v"}},
 		{"entry point", []string(in.Entrypoint), []string{"/hello"}},
-		{"environment", in.Env, []string{"A=1", "B=2", "NVIDIA_VISIBLE_DEVICES=GPU-2,GPU-1"}},
+		{"environment", in.Env, []string{"A=1", "B=2", "NVIDIA_VISIBLE_DEVICES=GPU-2,GPU-1", "MODE"}},
 		{"device requests", host.DeviceRequests, []container.DeviceRequest{
 			{Driver: "nvidia", DeviceIDs: []string{"GPU-2", "GPU-1"}, Capabilities: [][]string{{"gpu"}}}}},
 		{"device files", host.Devices, []container.DeviceMapping{
@@ -186,6 +187,7 @@ func TestOptions(t *testing.T) {
 		{map[string]any{"log_max_size": "1"}, "at least 1 KiB"},
 		{map[string]any{"tmpfs": []any{"tmp"}}, "absolute"},
 		{map[string]any{"extra_hosts": []any{"db"}}, "name:address"},
+		{map[string]any{"unset_env": []any{"VIRTUAL_HOST=example.com"}}, "without values"},
 		{map[string]any{"volumes": []any{"/:/host"}}, "does not support option"},
 		{map[string]any{"read_only": "yes"}, "bool"},
 	} {

@@ -18,7 +18,8 @@ type options struct {
 	init        *bool // nil if the task does not set it; see needsInit
 	labels      map[string]string
 	emptyEnv    []string // see confineLabels
-	logMaxSize  int64    // bytes
+	unsetEnv    []string
+	logMaxSize  int64 // bytes
 	logMaxFiles int64
 	runtime     string
 	readOnly    bool
@@ -97,6 +98,13 @@ func (o *options) set(key string, value any) (err error) {
 	case "tmpfs":
 		paths, _ := api.OptionStrings(value)
 		o.tmpfs, err = tmpfsMounts(paths)
+	case "unset_env":
+		o.unsetEnv, _ = api.OptionStrings(value)
+		for _, name := range o.unsetEnv {
+			if name == "" || strings.Contains(name, "=") { // Docker would set the variable.
+				return api.Errorf(api.CodeInvalid, "must list names, without values")
+			}
+		}
 	case "allow_setuid", "cap_add", "cgroupns_mode", "cpuset", "device_cgroup_rules", "devices", "dns", "dns_options",
 		"dns_search", "domainname", "group_add", "host_paths", "ipc_mode", "network_mode", "pid_mode", "pids_limit",
 		"privileged", "security_opt", "stdin_open", "tty", "userns_mode", "uts_mode":

@@ -88,7 +88,7 @@ func TestSameAsCompose(t *testing.T) {
 		return
 	}
 	sh := withCompose(t)
-	for _, name := range []string{"process", "network", "life", "again"} {
+	for _, name := range []string{"process", "variables", "network", "life", "again"} {
 		for _, system := range [][2]string{{"Compose", underCompose}, {"Cube", underCube}} {
 			t.Run(name+"/"+system[0], func(t *testing.T) {
 				dir, project := writeProject(t, name, name)

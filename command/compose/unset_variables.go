@@ -1,0 +1,124 @@
+package compose
+
+import (
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/template"
+	"go.yaml.in/yaml/v4"
+
+	"cube/api/brief"
+)
+
+// unsetVariables collects what Compose warns about: variables that are not set, and so count as empty. Compose names
+// each one. But the "word" in pa$word is a piece of a password, so such a name is replaced with its place.
+type unsetVariables struct {
+	names  map[string]bool // those that are safe to show
+	texts  map[string]bool // the values in Compose files that have other names
+	places []string        // a warning for each such value
+}
+
+func newUnsetVariables() *unsetVariables {
+	return &unsetVariables{names: map[string]bool{}, texts: map[string]bool{}}
+}
+
+// unsetIn returns the variables that Compose would warn about when it expands a text. It doesn't warn about those that
+// may be unset, as in ${NAME:-default}. A lookup only gets the name, so these are told apart by a prefix.
+func unsetIn(text string, lookup template.Mapping, expand func(string, template.Mapping)) (names []string) {
+	if !strings.Contains(text, "$") {
+		return nil
+	}
+	const optional = "__cube_optional_"
+	text = regexp.MustCompile(`\$\{([A-Za-z_]\w*:?[-+?])`).ReplaceAllString(text, "$${"+optional+"$1")
+	expand(text, func(name string) (string, bool) {
+		name, isOptional := strings.CutPrefix(name, optional)
+		value, set := lookup(name)
+		if !set && !isOptional {
+			names = append(names, name)
+		}
+		return value, set
+	})
+	return names
+}
+
+// noteText notes the variables that a valid text in a Compose file lacks.
+func (u *unsetVariables) noteText(text string, lookup template.Mapping) {
+	expand := func(text string, lookup template.Mapping) { _, _ = template.Substitute(text, lookup) }
+	for _, name := range unsetIn(text, lookup, expand) {
+		if isMeantAsVariable(text, name) {
+			u.names[name] = true
+		} else {
+			u.texts[text] = true
+		}
+	}
+}
+
+// isMeantAsVariable reports whether a name is written as ${name}, or as a word of its own in capitals, such as $HOME.
+func isMeantAsVariable(text, name string) bool {
+	if strings.Contains(text, "${"+name+"}") {
+		return true
+	}
+	ownWord := regexp.MustCompile(`(^|^[\w.-]+=|\s)["']?\$` + regexp.QuoteMeta(name) + `($|[\s"'/:])`)
+	return name == strings.ToUpper(name) && ownWord.MatchString(text)
+}
+
+// notePlace notes a value with a name that must not be shown. escape says how to write a plain $ there.
+func (u *unsetVariables) notePlace(place, escape string) {
+	u.places = append(u.places,
+		fmt.Sprintf("%s uses a variable that is not set, and so empty. Set it, or %s to keep the $", place, escape))
+}
+
+// locateTexts notes the places of the texts below a node, whose key is given.
+func (u *unsetVariables) locateTexts(file, key string, n *yaml.Node) {
+	switch n.Kind {
+	case yaml.MappingNode:
+		for pair := range slices.Chunk(n.Content, 2) {
+			u.locateTexts(file, strings.TrimPrefix(key+"."+pair[0].Value, "."), pair[1])
+		}
+	case yaml.SequenceNode:
+		for _, item := range n.Content {
+			u.locateTexts(file, key+nameOfItem(key, item.Value), item)
+		}
+	case yaml.ScalarNode:
+		if u.texts[n.Value] {
+			u.notePlace(fmt.Sprintf("%s:%d: %s", file, n.Line, key), "write $$")
+		}
+	}
+}
+
+// nameOfItem returns ".NAME" for an item NAME=value, in the lists that stand for maps.
+func nameOfItem(key, item string) string {
+	list := key[strings.LastIndex(key, ".")+1:]
+	name, _, assigns := strings.Cut(item, "=")
+	if !assigns || strings.Contains(name, "$") || !slices.Contains([]string{"environment", "labels", "args"}, list) {
+		return ""
+	}
+	return "." + name
+}
+
+// report passes the warnings to warn, which may be nil.
+func (u *unsetVariables) report(f *files, warn func(string)) {
+	const most = 10
+	if warn == nil {
+		return
+	}
+	if len(u.names) > 0 {
+		warn("not set, and so empty: " + brief.List(slices.Sorted(maps.Keys(u.names)), most))
+	}
+	for _, d := range f.documents {
+		u.locateTexts(f.shorten(d.path), "", d.root)
+	}
+	told := map[string]bool{} // Several services may read the same file.
+	for _, text := range u.places {
+		if !told[text] && len(told) < most {
+			warn(text)
+		}
+		told[text] = true
+	}
+	if len(told) > most {
+		warn(fmt.Sprintf("the same goes for %d more", len(told)-most))
+	}
+}
