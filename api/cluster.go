@@ -66,6 +66,8 @@ type Submission struct {
 	Set string `json:",omitempty"`
 	// Directory is like Set, but also for a single file, and makes no members. It tells a renamed job from a new one.
 	Directory string `json:",omitempty"`
+	// Repository is the Git repository that the files are in, such as acme/shop. Of a URL, only the path is kept.
+	Repository string `json:",omitempty"`
 	// From is the namespace to promote from. Each task gets the images and uploaded programs that it has there, in a
 	// job of the same name. The caller needs CapRun there too.
 	From string `json:",omitempty"`

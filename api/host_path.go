@@ -91,7 +91,8 @@ func (j *Job) BoundHostPaths(t *Task, n *Node) []HostPath {
 func (j *Job) NewHostBindings(t *Task, slot uint32) (all []HostBinding) {
 	for _, p := range j.BoundHostPaths(t, nil) {
 		all = append(all, HostBinding{Job: j.VolumeOwner(), Task: t.Name, Slot: slot, Source: p.Source,
-			VolumeUse: VolumeUse{Mounts: t.UseOf(p.Source).Mounts, File: j.File, Set: j.Set}})
+			VolumeUse: VolumeUse{Mounts: t.UseOf(p.Source).Mounts, File: j.File, Set: j.Set,
+				Repository: j.Repository}})
 	}
 	return all
 }

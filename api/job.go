@@ -1,6 +1,7 @@
 package api
 
 import (
+	"fmt"
 	"time"
 
 	"cube/api/reason"
@@ -86,6 +87,9 @@ type Job struct {
 	Set string `json:",omitempty"`
 	// File is the Submission.Directory and the name of the file that the job last came from. It is kept like Set.
 	File string `json:",omitempty"`
+	// Repository is the last Submission.Repository that was not empty. It is kept like Set. Another repository needs
+	// consent to take over the job's data.
+	Repository string `json:",omitempty"`
 	// Unreleased lists the tasks whose release step has yet to succeed for this version.
 	Unreleased []string `json:",omitempty"`
 	// Holds lists the tasks that wait for the release step of another task.
@@ -141,6 +145,26 @@ func (j *Job) Provenance() Reason {
 		return reason.FromText(j.Source.FileName)
 	}
 	return j.Origin
+}
+
+// Attribution names this version, who made it and from what, as in "version 4 from alice (commit 1a2b3c4)".
+func (j *Job) Attribution() string {
+	text := fmt.Sprintf("version %d", j.Version)
+	if j.SubmittedBy != "" {
+		text += " from " + j.SubmittedBy
+	}
+	if j.Origin == "" && j.Commit() != nil {
+		text += fmt.Sprintf(" (commit %.7s)", j.Commit().Hash)
+	}
+	return text
+}
+
+// Commit returns the commit that this version was submitted from, or nil if none is known.
+func (j *Job) Commit() *Commit {
+	if j.Source == nil {
+		return nil
+	}
+	return j.Source.Commit
 }
 
 // Source holds the task file from which a job version was created. The values of sensitive variables are omitted.

@@ -189,4 +189,6 @@ type JobStatus struct {
 	Refusals []RefusalView `json:",omitempty"`
 	// DataProblems lists up to MaxProblems bad backups, and data outside volumes. A change doesn't end a query either.
 	DataProblems []Problem `json:",omitempty"`
+	// RolledBack is the version that the current one has automatically rolled back, or 0.
+	RolledBack uint64 `json:",omitempty"`
 }

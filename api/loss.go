@@ -31,6 +31,7 @@ const (
 	LossSubpath    LossKind = "subpath"     // the job mounts another part of the volume
 	LossRenamed    LossKind = "renamed"     // Job comes from the file of the volume's owner, and starts without it
 	LossHandedOver LossKind = "handed-over" // the volume of Job is now another job's; no consent helps
+	LossTakenOver  LossKind = "taken-over"  // a file from another Git repository gets the job and its data
 	LossDowngrade  LossKind = "downgrade"   // a revert takes a database off the image that has worked on its data
 	LossStore      LossKind = "store"       // the cluster gives up a backup store, or some of the backups in it
 	LossSetting    LossKind = "setting"     // the settings lose a webhook, a provider or eab_key
@@ -43,8 +44,8 @@ const (
 type Loss struct {
 	Kind LossKind
 	// Name is what the consent must name: the volume, the host path, the store, BLOCK/NAME for LossSetting,
-	// JOB/password for LossPassword, JOB/downgrade for LossDowngrade, or the node for LossSecondWriter. It is empty if
-	// no consent would help.
+	// JOB/password for LossPassword, JOB/downgrade for LossDowngrade, JOB/origin for LossTakenOver, or the node for
+	// LossSecondWriter. It is empty if no consent would help.
 	Name    string
 	Message string     // what would be lost, and the safe alternative
 	Data    VolumeData // whose data it is, and where
@@ -70,6 +71,10 @@ type Loss struct {
 	Image        string `json:",omitempty"`
 	EarlierImage string `json:",omitempty"`
 	CanStay      bool   `json:",omitempty"`
+
+	// A LossTakenOver gives a job of EarlierRepository to Repository.
+	Repository        string `json:",omitempty"`
+	EarlierRepository string `json:",omitempty"`
 }
 
 // Consent is what a user accepts along with one request.

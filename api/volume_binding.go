@@ -34,8 +34,8 @@ type VolumeUse struct {
 	Continuous bool          `json:",omitempty"` // see VolumeBackupPolicy
 	Unused     bool          `json:",omitempty"` // the job has dropped the volume, or has no instance for this copy
 
-	File, Set string   `json:",omitempty"` // see Job
-	Passwords []string `json:",omitempty"` // see Job.DataPasswords
+	File, Set, Repository string   `json:",omitempty"` // see Job
+	Passwords             []string `json:",omitempty"` // see Job.DataPasswords
 }
 
 // VolumeMount says what a program sees of a volume at one path.

@@ -118,7 +118,7 @@ func runWaitsForARollingUpdate(u user) {
 func runEndsWhenAnotherChangesTheJob(u user) {
 	defer u.after(time.Second, func(other user) { other.runs(0, fakeTask("blog", slowStart), "-detach") })()
 	u.runs(2, fakeTask("blog"))
-	u.shows(`Job "blog" has been updated to version 2`)
+	u.shows(`Job "blog" version 1 was overtaken by version 2`)
 
 	defer u.after(time.Second, func(other user) { other.types(0, "stop", "api") })()
 	u.runs(2, fakeTask("api"))

@@ -125,6 +125,7 @@ func (s *state) fork() (trial *state, discard func()) {
 // SubmissionLosses returns what the guard would suspect about one job of a submission.
 func (t *tables) SubmissionLosses(j *api.Job, submission *RegisterJobs) []api.Loss {
 	diff := comparison{before: t, after: t}
+	diff.takeover(j)
 	diff.renames(j, submission)
 	diff.job(j.Name, j.KeepCounts(t.currentJob(j.Name)))
 	return diff.Losses
@@ -164,6 +165,7 @@ func (c *comparison) command(body Body, changes []WatchKey) {
 	switch b := body.(type) {
 	case *RegisterJobs:
 		for _, j := range b.Jobs {
+			c.takeover(j)
 			c.renames(j, b)
 		}
 	case *ReleaseVolume:

@@ -133,7 +133,7 @@ func (c *comparison) loseBinding(b api.VolumeBinding, l api.Loss) {
 	if !matters {
 		return
 	}
-	l.Name = b.Volume
+	l.Name = cmp.Or(l.Name, b.Volume)
 	l.Data = c.before.VolumeData(b.NodeID, b.Volume)
 	l.Data.Source = b.Label.Source
 	// A handover must tell this volume from those of other jobs that have the same name.

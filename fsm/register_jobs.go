@@ -58,6 +58,10 @@ func (b *RegisterJobs) apply(s *state, who string) Result {
 	s.noteRenames(b)
 	r := s.done()
 	for _, j := range pinned {
+		if known := s.repositoryOf(j); j.Repository == "" && known != "" {
+			j = new(*j)
+			j.Repository = known
+		}
 		r.Registered = append(r.Registered, s.registerJob(j, registration{cause: api.CauseRegister, who: who}))
 		s.noteOrigin(j, b.Set)
 		if !strings.HasPrefix(who, api.TaskTokenPrefix) { // A preview must not keep itself alive.
@@ -101,16 +105,43 @@ func (t *tables) checkVersions(jobs []*api.Job) error {
 	return t.CheckAddresses(jobs...)
 }
 
-// noteOrigin records a job's file and its set, which may be empty. It doesn't create a new version.
+// noteOrigin records a job's file, its repository and its set, which may be empty. It doesn't create a new version.
 func (s *state) noteOrigin(j *api.Job, set string) {
 	row := s.jobs.get(j.Name)
-	file := cmp.Or(j.File, row.current().File)
-	if row.current().Set != set || row.current().File != file {
-		member := *row.current()
-		member.Set, member.File = set, file
-		s.replaceVersion(row, 0, &member)
-		s.noteMounts(&member)
+	current := row.current()
+	file := cmp.Or(j.File, current.File)
+	if current.Set == set && current.File == file && current.Repository == j.Repository {
+		return
 	}
+	member := *current
+	member.Set = set
+	member.File = file
+	member.Repository = j.Repository
+	s.replaceVersion(row, 0, &member)
+	s.noteMounts(&member)
+}
+
+// repositoryOf returns the repository that owns the name of a submitted job, or "". If the job has been purged, the
+// data that it has left remembers it.
+func (t *tables) repositoryOf(j *api.Job) (repository string) {
+	if current := t.currentJob(j.Name); current != nil {
+		return current.Repository
+	}
+	for _, b := range t.volumes.bindingsOfJob(j.Name, "") {
+		repository = cmp.Or(repository, b.Use.Repository)
+	}
+	for _, b := range t.hostBindingsOfJob(j.Name) {
+		repository = cmp.Or(repository, b.Repository)
+	}
+	if !j.Type.EveryNode() {
+		return repository
+	}
+	for _, v := range t.Volumes() {
+		if v.Owner == j.Name {
+			repository = cmp.Or(repository, v.LastUse.Repository)
+		}
+	}
+	return repository
 }
 
 // checkRegistered only checks what the state machine relies on, because the server has already validated the job.
@@ -169,6 +200,7 @@ func (s *state) registerJob(spec *api.Job, r registration) RegisteredJob {
 	if old != nil {
 		accepted.CreateIndex = old.CreateIndex
 		accepted.Set, accepted.File = old.Set, old.File
+		accepted.Repository = old.Repository
 		accepted.Replaces = old.SubmittedVersion()
 		accepted.DataImages = old.DataImages
 		accepted.Run = old.Run
@@ -221,6 +253,11 @@ func (t *tables) checkIndex(check *uint64, jobs ...*api.Job) error {
 		c := t.currentJob(j.Name)
 		if c == nil {
 			continue
+		}
+		if c.SubmitIndex > *check {
+			return api.Errorf(api.CodeConflict,
+				"job %.80q has changed since the plan, which was overtaken by %s. To see how, run 'cube task history %[1]s'",
+				c.Name, c.Attribution())
 		}
 		if last == nil || c.ModifyIndex > last.ModifyIndex {
 			last = c

@@ -41,7 +41,7 @@ func TestCheckIndex(t *testing.T) {
 	c.refusedSaying(api.CodeConflict, `job "a" does not exist`, &RegisterJobs{Jobs: both, CheckIndex: at(7)})
 	c.ok(&RegisterJobs{Jobs: both, CheckIndex: at(0)})
 	planned := c.m.Snapshot().Job("b").ModifyIndex
-	c.refusedSaying(api.CodeConflict, "has changed", &RegisterJobs{Jobs: both, CheckIndex: at(0)})
+	c.refusedSaying(api.CodeConflict, "overtaken by version 1", &RegisterJobs{Jobs: both, CheckIndex: at(0)})
 
 	c.ok(&ScaleJob{Name: "a", Count: 2, CheckIndex: at(planned)})
 	now := c.m.Snapshot().Job("a").ModifyIndex

@@ -23,6 +23,7 @@ func (c *HandOverVolume) apply(s *state, _ string) Result {
 				s.volumes.remove(b)
 				b.Job = c.To
 				b.Borrowed = false
+				b.Use.Repository = "" // The new owner may come from any repository.
 				s.volumes.put(b)
 			}
 		}

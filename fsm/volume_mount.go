@@ -57,7 +57,7 @@ func hasInstance(t *api.Task, bound []api.VolumeBinding) bool {
 // use returns what a binding must remember from now on.
 func (m mount) use() api.VolumeUse {
 	return api.VolumeUse{Mounts: m.seen, BackedUp: m.backedUp, Continuous: m.continuous, Unused: len(m.seen) == 0,
-		File: m.job.File, Set: m.job.Set, Passwords: m.job.DataPasswords}
+		File: m.job.File, Set: m.job.Set, Repository: m.job.Repository, Passwords: m.job.DataPasswords}
 }
 
 // changesTasks reports whether a job may use its volumes in a new way. Stopping and purging leave them as they are.

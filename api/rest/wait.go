@@ -109,8 +109,12 @@ func Superseded(status *api.JobStatus, version uint64) *WaitError {
 			job.Version)
 		return &WaitError{ErrReverted, summary, []string{wording.Reason(job.Origin)}, status}
 	}
+	if status.RolledBack == version { // Another job of the same run has failed.
+		summary := fmt.Sprintf("job %q version %d was rolled back", job.Name, version)
+		return &WaitError{ErrReverted, summary, []string{wording.Reason(job.Origin)}, status}
+	}
 	why := &WaitError{Err: ErrSuperseded, Status: status,
-		Summary: fmt.Sprintf("job %q has been updated to version %d", job.Name, job.Version)}
+		Summary: fmt.Sprintf("job %q version %d was overtaken by %s", job.Name, version, job.Attribution())}
 	if job.Origin != "" {
 		why.Reasons = []string{wording.Reason(job.Origin)}
 	}

@@ -29,7 +29,7 @@ func TestWaitThroughDeployments(t *testing.T) {
 	job.Tasks[0].Update.Canary = 1
 	job.Tasks[0].Update.AutoRevert = true
 	second := submit(t, c, job)
-	wantWait(t, c, first, ErrSuperseded, "updated to version 2")
+	wantWait(t, c, first, ErrSuperseded, "overtaken by version 2")
 	wantWait(t, c, second, ErrHeld, "cube deployment promote rollout")
 
 	must(c.ChangeDeployment(t.Context(), "rollout", api.DeploymentAction{Action: api.DeploymentFail}, api.WriteMeta{}))

@@ -22,6 +22,8 @@ func Loss(l *api.Loss) string {
 		return fmt.Sprintf("the backups to %s would end, and Cube could no longer restore those that are there. To keep the store, keep its backup block", l.Store)
 	case l.Kind == api.LossDowngrade:
 		return downgrade(l)
+	case l.Kind == api.LossTakenOver:
+		return fmt.Sprintf("job %q belongs to the repository %s, but this file is from %s, and would get its data in %s on %s. To run both, give this job another name or namespace", l.Data.Job, l.EarlierRepository, l.Repository, writtenTo(l), l.Data.NodeName)
 	case l.Kind == api.LossSetting:
 		return l.Name + " would be removed with any credential in it, which Cube can't show or bring back"
 	case l.Job != "":

@@ -32,14 +32,7 @@ func originOf(ctx context.Context, s *cli.Session, dir string) origin {
 		return o
 	}
 	o.within = within
-	url, _ := runGit(ctx, s, dir, "config", "--get", "remote.origin.url")
-	// Drop the scheme, the credentials and the host, which differ between SSH and HTTPS.
-	if _, rest, isURL := strings.Cut(url, "://"); isURL {
-		_, url, _ = strings.Cut(rest, "/")
-	} else if _, rest, isSSH := strings.Cut(url, ":"); isSSH {
-		url = rest
-	}
-	o.repository = strings.TrimSuffix(strings.Trim(url, "/"), ".git")
+	o.repository = api.RepositoryName(remoteOf(ctx, s, dir))
 	return o
 }
 
@@ -114,7 +107,7 @@ func (o origin) foreignFile(name string, current *api.Job, volumes []*api.Volume
 // checkOrigin refuses to take over the job of another directory, or the data that it has left. current may be nil.
 func (c *composeInput) checkOrigin(s *cli.Session, name string, current *api.Job, volumes []*api.VolumeView) error {
 	from := c.origin.foreignFile(name, current, volumes)
-	consent := name + "/origin"
+	consent := api.OriginConsent(name)
 	if from == "" || slices.Contains(s.Flags.Consent.Loss, consent) {
 		return nil
 	}

@@ -64,6 +64,7 @@ func (t *Flags) Read(ctx context.Context, s *cli.Session, source Source) (*Proje
 	case sub.Set == "" && cli.IsFile(sub.FileName) && mayHaveData: // Asking Git takes time.
 		sub.Directory = originOf(ctx, s, filepath.Dir(sub.FileName)).name()
 	}
+	sub.Repository = currentRepository(ctx, s, sub.FileName)
 	sub.From = t.from
 	sub.Set = cmp.Or(t.set, sub.Set)
 	return p, nil

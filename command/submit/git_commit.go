@@ -1,6 +1,7 @@
 package submit
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"os/exec"
@@ -28,10 +29,39 @@ func runGit(ctx context.Context, s *cli.Session, dir string, args ...string) (st
 	return strings.TrimSuffix(string(out), "\n"), err // A file's name can start with a space.
 }
 
-// currentCommit returns the commit that is checked out where the task file is, or nil if Git doesn't know one.
-func currentCommit(ctx context.Context, s *cli.Session, taskFile string) *api.Commit {
+// cloneOf returns the top of the Git repository that a task file is in, or "".
+func cloneOf(taskFile string) string {
 	dir := project.Repository(filepath.Dir(taskFile))
 	if _, err := os.Lstat(filepath.Join(dir, ".git")); err != nil || !cli.IsFile(taskFile) {
+		return ""
+	}
+	return dir
+}
+
+// remoteOf returns the URL that dir was cloned from, or "". It may contain a token.
+func remoteOf(ctx context.Context, s *cli.Session, dir string) string {
+	url, _ := runGit(ctx, s, dir, "config", "--get", "remote.origin.url")
+	return url
+}
+
+// currentRepository returns the value for api.Submission.Repository. A clone of a local clone, as some CI systems
+// make, is from the same repository as that one.
+func currentRepository(ctx context.Context, s *cli.Session, taskFile string) string {
+	dir := cloneOf(taskFile)
+	if dir == "" {
+		return ""
+	}
+	url := remoteOf(ctx, s, dir)
+	if local := strings.TrimPrefix(url, "file://"); filepath.IsAbs(local) {
+		url = cmp.Or(remoteOf(ctx, s, local), url)
+	}
+	return api.RepositoryName(url)
+}
+
+// currentCommit returns the commit that is checked out where the task file is, or nil if Git doesn't know one.
+func currentCommit(ctx context.Context, s *cli.Session, taskFile string) *api.Commit {
+	dir := cloneOf(taskFile)
+	if dir == "" {
 		return nil
 	}
 	out, _ := runGit(ctx, s, dir, "log", "-1", "--no-show-signature", "--format=%H %s")

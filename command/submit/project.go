@@ -62,6 +62,7 @@ func (p *Project) Plan(ctx context.Context, cluster api.Cluster) (*api.Forecast,
 	if err := p.compose.checkData(ctx, p.s, cluster, p.Submission); err != nil {
 		fmt.Fprintf(p.s.Stderr, "Warning: %s\n", cli.PrintableLines(err.Error()))
 	}
+	p.Submission.Commit = currentCommit(ctx, p.s, p.Submission.FileName)
 	p.Submission.Pull = p.pull
 	images, err := p.buildImages(ctx, nil)
 	images.close()
@@ -75,6 +76,7 @@ func (p *Project) Plan(ctx context.Context, cluster api.Cluster) (*api.Forecast,
 	if err := p.compose.checkKept(ctx, cluster, p.Submission); err != nil {
 		return nil, cli.Failed(err, "planning %q", p.source.Name())
 	}
+	forecast.Warnings = append(forecast.Warnings, p.olderCommitWarnings(ctx, cluster)...)
 	return forecast, nil
 }
 
@@ -103,6 +105,7 @@ func (p *Project) Submit(ctx context.Context, cluster api.Cluster, terms Terms) 
 	if err := p.compose.checkKept(ctx, cluster, p.Submission); err != nil {
 		return nil, cli.Failed(err, "running %q", p.source.Name())
 	}
+	p.s.PrintWarnings(p.olderCommitWarnings(ctx, cluster)) // A newer run may have arrived during the build.
 	registered, err := p.register(ctx, cluster)
 	if err != nil {
 		return nil, cli.Failed(err, "running %q", p.source.Name())

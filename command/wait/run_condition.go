@@ -131,11 +131,19 @@ func (c *runCondition) scaledTask() *api.TaskReadiness {
 
 func (c *runCondition) superseded() outcome {
 	why := rest.Superseded(c.status, c.version)
-	o := unmetOutcome(why.Summary)
+	o := unmetOutcome(cli.Printable(why.Summary))
 	for _, reason := range why.Reasons {
 		o.reasons = append(o.reasons, cli.Printable(reason))
 	}
 	return o
+}
+
+// overtaken reports whether somebody else's change has replaced the awaited version. Its own rollback doesn't count.
+func (c *runCondition) overtaken() bool {
+	if c.status == nil || c.status.Job.Version <= c.version {
+		return false
+	}
+	return rest.Superseded(c.status, c.version).Err == rest.ErrSuperseded
 }
 
 func (c *runCondition) ready(now time.Time) outcome {

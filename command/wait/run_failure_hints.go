@@ -23,7 +23,7 @@ func (m *runMonitor) troubleshoot(ctx context.Context) {
 		c := m.jobs[job]
 		noNodes = noNodes || c.readiness().NoNodes
 		retrying = retrying || c.readiness().Retrying
-		if c.status != nil {
+		if c.status != nil && !c.overtaken() {
 			instances := api.OnePerSlot(c.status.Allocations, c.version)
 			failing = append(failing, show.FailingInstances(instances, m.Now())...)
 			failing = append(failing, c.abandoned()...)
@@ -39,6 +39,25 @@ func (m *runMonitor) troubleshoot(ctx context.Context) {
 	if retrying {
 		m.Print("    Cube will keep trying to start the missing instances\n")
 	}
+	// If even one job was overtaken, running the file again or reverting would undo the newer run.
+	if !m.overtaken() {
+		m.suggestNewRun()
+		m.suggestRevert(ctx)
+	}
+	shown := show.Tails(ctx, m.Session, m.cluster, failing)
+	m.printCrashes(ctx, shown)
+}
+
+func (m *runMonitor) overtaken() bool {
+	for _, c := range m.jobs {
+		if c.overtaken() {
+			return true
+		}
+	}
+	return false
+}
+
+func (m *runMonitor) suggestNewRun() {
 	for _, job := range cli.SortedKeys(m.jobs) {
 		c := m.jobs[job]
 		unreleased := c.status != nil && len(c.status.Job.Unreleased) > 0
@@ -46,9 +65,6 @@ func (m *runMonitor) troubleshoot(ctx context.Context) {
 			m.Print("    The release step is still to be done. Once the cause is fixed, run the task file again\n")
 		}
 	}
-	m.suggestRevert(ctx)
-	shown := show.Tails(ctx, m.Session, m.cluster, failing)
-	m.printCrashes(ctx, shown)
 }
 
 // adviseOnSecret prints advice as soon as an instance fails with a new secret value. It tells the user when the

@@ -212,6 +212,6 @@ func TestFailedRunReportsEachRolledBackJob(t *testing.T) {
 		o.run("", "postgres:15", "app:1")
 		o.extraPatience = 20 * time.Minute
 		broken := o.write("shop.hcl", fmt.Sprintf(shopFile, "postgres:15", `config { run_for = "1s" }`, "app:2"))
-		o.says("run "+broken, 2, `"invoices" has been updated to version 3`, "job shop of the same run failed")
+		o.says("run "+broken, 2, `"invoices" version 2 was rolled back`, "job shop of the same run failed")
 	})
 }

@@ -35,7 +35,7 @@ func (s *Service) Inspect(ctx context.Context, suspected []api.Loss, c api.Conse
 			probes.Go(func() { disproved[i] = !s.mayStillWrite(ctx, snapshot, l, c) })
 		case api.LossCovered:
 			probes.Go(func() { disproved[i] = s.coversNothing(ctx, l) && !s.awaitsRestore(ctx, snapshot, &l.Data) })
-		case api.LossUnmounted, api.LossRemounted, api.LossSubpath, api.LossRenamed:
+		case api.LossUnmounted, api.LossRemounted, api.LossSubpath, api.LossRenamed, api.LossTakenOver:
 			probes.Go(func() {
 				disproved[i] = s.onlyHasSeed(ctx, snapshot, &l.Data) || s.emptyPerInstance(ctx, snapshot, &l.Data)
 			})

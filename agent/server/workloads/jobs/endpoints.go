@@ -18,6 +18,7 @@ import (
 	"cube/agent/server/workloads/periodic"
 	"cube/agent/server/workloads/readiness"
 	"cube/api"
+	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
 )
@@ -168,6 +169,7 @@ func (s *Service) Job(ctx context.Context, name string, q api.Query) (*api.JobSt
 			status.Summary.Unconfirmed = s.unconfirmed(snapshot, name)
 			status.Summary.WorkProblem = cmp.Or(workProblem(snapshot, job, &status.Summary, s.replica.Time()),
 				s.images.MixedImages(name))
+			_, status.RolledBack, _, _ = reason.RolledBack.Parse(job.Origin)
 			status.Releases = releaseStatus(snapshot, job)
 			status.Autoscaling = s.autoscale.AutoscaleStatus(job)
 			status.LostSecrets = s.secrets.LostSecrets(snapshot, job)

@@ -24,6 +24,8 @@ func checkSet(sub api.Submission) error {
 		return api.Errorf(api.CodeInvalid, "the name of the directory is too long")
 	case len(sub.Set) > MaxFileName || strings.ContainsFunc(sub.Set, unicode.IsControl):
 		return api.Errorf(api.CodeInvalid, "the name of a set must be one line of at most %d bytes", MaxFileName)
+	case len(sub.Repository) > 4*MaxFileName || strings.ContainsFunc(sub.Repository, unicode.IsControl):
+		return api.Errorf(api.CodeInvalid, "the name of the repository must be one line of at most %d bytes", 4*MaxFileName)
 	case len(sub.More) == 0:
 		return nil
 	case sub.Source == "":

@@ -80,6 +80,7 @@ func (s *Service) parseJobs(ctx context.Context, sub api.Submission) ([]*api.Job
 	if sub.Job != nil {
 		job := sub.Job.UserSpec() // make a copy, because the state retains references to the tasks
 		job.Name = api.ResolveName(sub.Namespace, job.Name)
+		job.Repository = api.RepositoryName(sub.Repository)
 		job.Canonicalize()
 		if err := job.Validate(); err != nil {
 			return nil, err
@@ -91,6 +92,7 @@ func (s *Service) parseJobs(ctx context.Context, sub api.Submission) ([]*api.Job
 		return nil, err
 	}
 	for _, j := range file.Jobs {
+		j.Repository = api.RepositoryName(sub.Repository)
 		j.Source.Commit = sub.Commit
 		if sub.Directory != "" {
 			withSlashes := strings.ReplaceAll(j.Source.FileName, `\`, "/") // The name may come from Windows.
