@@ -20,7 +20,7 @@ func (u user) neverSays(texts ...string) {
 }
 
 func TestTaskFileOfAnotherRepositoryNeedsConsent(t *testing.T) {
-	withCluster(t, 0, func(u user) {
+	withCluster(t, 1, func(u user) {
 		home := seedDir{u, u.t.TempDir()}
 		db := fakeTask("db", `volume "data" { destination = "/data" }`)
 		for dir, url := range map[string]string{"shop": "git@example.com:acme/shop.git",
@@ -58,7 +58,7 @@ func TestTaskFileOfAnotherRepositoryNeedsConsent(t *testing.T) {
 }
 
 func TestOlderCommitGetsAWarning(t *testing.T) {
-	withCluster(t, 0, func(u user) {
+	withCluster(t, 1, func(u user) {
 		const warning = `which job "web" runs`
 		home := seedDir{u, u.t.TempDir()}
 		for _, version := range []string{"1", "2"} {
@@ -92,7 +92,7 @@ func TestOlderCommitGetsAWarning(t *testing.T) {
 }
 
 func TestOvertakenRunGetsNoAdvice(t *testing.T) {
-	withCluster(t, 0, func(u user) {
+	withCluster(t, 1, func(u user) {
 		version := func(job string, n int, lines ...string) string {
 			return fakeTask(job, append(lines, fmt.Sprintf(`env { V = "%d" }`, n))...)
 		}
