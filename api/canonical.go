@@ -33,7 +33,8 @@ func (j *Job) Canonicalize() {
 			j.canonicalizeStableAddress(t)
 			j.canonicalizeNetworks(t)
 			j.canonicalizeRestartCondition(t)
-			if t.Reschedule == DefaultReschedule(j.Type) && !t.MayEnd() {
+			// In a periodic job, any reschedule block asks for retries.
+			if t.Reschedule == DefaultReschedule(j.Type) && !t.MayEnd() && j.Periodic == nil {
 				t.Reschedule = Reschedule{}
 			}
 		}

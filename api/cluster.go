@@ -104,7 +104,9 @@ func (s *Submission) UnmarshalJSON(b []byte) error {
 		return nil
 	}
 	var given struct {
-		Job struct{ Tasks []struct{ Restart *struct{} } }
+		Job struct {
+			Tasks []struct{ Restart *struct{ Mode, Interval any } }
+		}
 	}
 	if err := json.Unmarshal(b, &given); err != nil {
 		return err
@@ -113,8 +115,15 @@ func (s *Submission) UnmarshalJSON(b []byte) error {
 		if t == nil || i >= len(given.Job.Tasks) {
 			continue
 		}
-		if given.Job.Tasks[i].Restart == nil {
-			t.Restart = DefaultBatchRestart()
+		restart, defaults := given.Job.Tasks[i].Restart, s.Job.DefaultRestart()
+		switch {
+		case restart == nil:
+			t.Restart = defaults
+		case restart.Mode == nil && t.Restart.Attempts >= 0: // As in a task file, limited attempts run out.
+			t.Restart.Mode = defaults.Mode
+			if restart.Interval == nil {
+				t.Restart.Interval = defaults.Interval
+			}
 		}
 	}
 	return nil

@@ -59,10 +59,30 @@ func DefaultBatchRestart() Restart {
 		Mode: RestartFail}
 }
 
+// DefaultPeriodicRestart returns the restart policy for periodic jobs. Like cron, they don't repeat a run, because it
+// may have done half of its work. See Job.RunsOnce.
+func DefaultPeriodicRestart() Restart {
+	r := DefaultBatchRestart()
+	r.Attempts = 0
+	return r
+}
+
+// DefaultRestart returns the policy of the job's tasks that have no restart block.
+func (j *Job) DefaultRestart() Restart {
+	switch {
+	case !j.Type.Completes():
+		return DefaultRestart()
+	case j.Periodic != nil:
+		return DefaultPeriodicRestart()
+	}
+	return DefaultBatchRestart()
+}
+
 // DefaultReschedule returns the policy used when a task has no reschedule block. Services are retried indefinitely, at
 // least every ten minutes, so that they recover once the problem is fixed. Batch instances are retried only once in 24
 // hours, since a second failure on a different node suggests that the instance itself is at fault. For jobs that run on
-// every node, the replacement is placed on the same node.
+// every node, the replacement is placed on the same node. For the run of a periodic job, this policy only applies to an
+// instance that could not start.
 func DefaultReschedule(t JobType) Reschedule {
 	if t.Completes() {
 		return Reschedule{Attempts: 1, Interval: 24 * time.Hour, Delay: 5 * time.Second, DelayFunction: DelayConstant,

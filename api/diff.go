@@ -255,7 +255,8 @@ func isDefault(v reflect.Value, i int) bool {
 		return true
 	}
 	// DefaultTask doesn't have these defaults, because they depend on other settings.
-	if value := v.Field(i).Interface(); value == any(DefaultResources()) || value == any(DefaultBatchRestart()) {
+	switch v.Field(i).Interface() {
+	case DefaultResources(), DefaultBatchRestart(), DefaultPeriodicRestart():
 		return true
 	}
 	var defaults reflect.Value

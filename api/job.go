@@ -76,6 +76,8 @@ type Job struct {
 	Restarted         *Restarted  `json:",omitempty"` // instances to replace even though their task has not changed
 	OneOff            *OneOff     `json:",omitempty"` // nil unless the job is a release step or a console
 	Run               RunState    `json:",omitzero"`  // only for a run of a parameterized or periodic job
+	// Scheduled is set for a run of a periodic job, also if a user has dispatched it.
+	Scheduled bool `json:",omitempty"`
 	// SubmitIndex is the Raft index at which this version was created. The versions of one run share it.
 	SubmitIndex uint64 `json:",omitempty"`
 	// Replaces is the version before this one, not counting restarts. It is 0 if this version created the job.

@@ -20,10 +20,24 @@ const (
 type Periodic struct {
 	// Crons holds the cron expressions (see package cron). If several are due at the same time, the job is launched
 	// only once. It is required. It is never empty.
-	Crons           []string
-	TimeZone        string `json:",omitempty"` // IANA name; defaults to UTC
-	ProhibitOverlap bool   `json:",omitempty"` // skip a launch if the previous one is still running
+	Crons    []string
+	TimeZone string `json:",omitempty"` // IANA name; defaults to UTC
+	// ProhibitOverlap skips a launch while an earlier run is unfinished. It defaults to true.
+	ProhibitOverlap *bool `json:",omitempty"`
 	OnMissed        string
+}
+
+// AllowsOverlap reports whether a run may start while an earlier one is unfinished.
+func (p *Periodic) AllowsOverlap() bool { return p.ProhibitOverlap != nil && !*p.ProhibitOverlap }
+
+// RunsOnce reports whether t belongs to a periodic job or to one of its runs, and asks for no retries. Once the program
+// of such an instance may have begun, neither its node nor the scheduler starts it again, however it ends.
+func (j *Job) RunsOnce(t *Task) bool {
+	if j.Periodic == nil && !j.Scheduled {
+		return false
+	}
+	neverRestarts := t.Restart.Attempts == 0 && t.Restart.Mode == RestartFail
+	return neverRestarts && t.Reschedule.Attempts == 0
 }
 
 const maxCrons = 32
@@ -41,6 +55,8 @@ type Launched struct {
 	Note Reason `json:",omitempty"` // why the launch was skipped; empty if it was not skipped
 	// Blocked is set if the skipped launch is more than an occasional overlap.
 	Blocked bool `json:",omitempty"`
+	// BlockedSince is the time of the first launch that was skipped for the run that is still running.
+	BlockedSince time.Time `json:",omitzero"`
 }
 
 // Blocker returns the run that was still running when the launch was due, or "".
@@ -98,6 +114,9 @@ func (p *Periodic) Local(t time.Time) string {
 func (p *Periodic) canonicalize() {
 	if p.TimeZone == "UTC" {
 		p.TimeZone = ""
+	}
+	if !p.AllowsOverlap() {
+		p.ProhibitOverlap = nil
 	}
 	if p.OnMissed == "" {
 		p.OnMissed = MissedSkip

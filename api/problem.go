@@ -105,6 +105,7 @@ const (
 	KindMixedImages  = "mixed-images"
 	KindRunsSkipped  = "runs-skipped"
 	KindRunMissed    = "run-missed"
+	KindRunCutShort  = "run-cut-short"
 
 	KindRouteFailing = "route-failing"
 	KindNoEdge       = "no-edge"

@@ -94,7 +94,7 @@ func TestBrokenRunDoesNotBlockCorrectedSchedule(t *testing.T) {
 // A run that only starts to fail after the correction must not block the schedule either.
 func TestRunBreaksAfterCorrection(t *testing.T) {
 	withCluster(t, 1, func(u user) {
-		const often = "periodic {\ncrons = [\"*/5 * * * *\"]\nprohibit_overlap = true\n}"
+		const often = `periodic { crons = ["*/5 * * * *"] }`
 		u.runs(0, fakeTask("backup", batchType, often, "restart { attempts = -1 }",
 			"config {\nrun_for = \"30s\"\nexit_code = 3\n}"))
 		u.types(2, "task", "dispatch", "-timeout=10s", "backup")
@@ -142,7 +142,8 @@ func TestFailedRunIsAProblemUntilALaterOneCompletes(t *testing.T) {
 func TestPurgeStopsRuns(t *testing.T) {
 	withCluster(t, 1, func(u user) {
 		start := func() {
-			u.runs(0, fakeTask("backup", batchType, `periodic { crons = ["30 2 * * *"] }`))
+			u.runs(0, fakeTask("backup", batchType,
+				hclBlock("periodic", `crons = ["30 2 * * *"]`, "prohibit_overlap = false")))
 			u.types(0, "task", "dispatch", "-detach", "backup")
 			u.types(2, "task", "dispatch", "-timeout=10s", "backup")
 		}

@@ -103,7 +103,7 @@ const (
 	batchType = `type = "batch"`
 	succeeds  = `config { run_for = "1s" }`
 	exits3    = "config {\nrun_for = \"1s\"\nexit_code = 3\n}"
-	nightly   = "periodic {\ncrons = [\"30 2 * * *\"]\nprohibit_overlap = true\n}"
+	nightly   = `periodic { crons = ["30 2 * * *"] }`
 )
 
 // smallMachine makes placements independent of the host that runs the tests.

@@ -50,6 +50,9 @@ func counted(j *job, a allocation) (counts, occupies bool) {
 	if a.live() {
 		return true, occupies
 	}
+	if occupies && j.runsOnce(&a) { // Nothing replaces it, so the run can't complete without it.
+		return a.desired == api.DesiredRun, true
+	}
 	if a.desired != api.DesiredRun || !occupies {
 		return false, false
 	}

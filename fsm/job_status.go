@@ -79,7 +79,7 @@ func (s *Snapshot) scheduleBlocked(j *api.Job) bool {
 	if run == "" {
 		return true
 	}
-	return j.Periodic.ProhibitOverlap && s.isJob(run) && !s.finished(run)
+	return !j.Periodic.AllowsOverlap() && s.isJob(run) && !s.finished(run)
 }
 
 // lastRunFailed reports whether the latest of a periodic job's runs that came to a result has failed.

@@ -13,12 +13,14 @@ import (
 
 func periodicJob(name string, change ...func(*api.Periodic)) *api.Job {
 	j := testJob(name, api.JobBatch, 1)
-	j.Periodic = &api.Periodic{Crons: []string{"0 * * * *"}, OnMissed: api.MissedSkip}
+	j.Periodic = &api.Periodic{Crons: []string{"0 * * * *"}, OnMissed: api.MissedSkip, ProhibitOverlap: new(false)}
 	for _, c := range change {
 		c(j.Periodic)
 	}
 	return j
 }
+
+func withoutOverlap(p *api.Periodic) { p.ProhibitOverlap = nil }
 
 // launch advances the clock to the top of the next hour and launches the job.
 func (c *cluster) launch(name string) Result {
@@ -85,7 +87,7 @@ func TestPeriodicJobIsLaunchedOnce(t *testing.T) {
 func TestSkippedLaunches(t *testing.T) {
 	c := newCluster(t)
 	c.nodes("n1")
-	c.register(periodicJob("backup", func(p *api.Periodic) { p.ProhibitOverlap = true }))
+	c.register(periodicJob("backup", withoutOverlap))
 	note := func(r Result) api.Reason {
 		t.Helper()
 		if r.Err != nil || len(r.Registered) > 0 {
@@ -249,7 +251,7 @@ func TestDispatch(t *testing.T) {
 func TestDispatchPeriodicJob(t *testing.T) {
 	c := newCluster(t)
 	c.nodes("n1")
-	c.register(periodicJob("backup", func(p *api.Periodic) { p.ProhibitOverlap = true }))
+	c.register(periodicJob("backup", withoutOverlap))
 	since := c.m.Snapshot().Job("backup").Launched.Time
 	now := &LaunchJob{launch.Request{Name: "backup", Dispatch: &api.DispatchRequest{}}}
 	name := c.ok(now).Registered[0].Name
@@ -282,7 +284,7 @@ func dispatchStory(t failer) *cluster {
 func TestLaunchEvents(t *testing.T) {
 	c, o := newRecorder(t)
 	c.nodes("n1")
-	c.register(periodicJob("backup", func(p *api.Periodic) { p.ProhibitOverlap = true }))
+	c.register(periodicJob("backup", withoutOverlap))
 	c.register(parameterizedJob("resize"))
 	from := c.index
 	c.launch("backup")

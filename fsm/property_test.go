@@ -242,7 +242,7 @@ func (h *history) jobs() (out []*api.Job) {
 		}
 		if j.Name == "job1" && h.n(3, "periodic") > 0 {
 			j.Type, j.Periodic = api.JobBatch, &api.Periodic{Crons: []string{"* * * * *"},
-				ProhibitOverlap: h.n(2, "overlap") == 0}
+				ProhibitOverlap: new(h.n(2, "overlap") == 0)}
 			if h.n(2, "parameterized") == 0 {
 				j.Periodic, j.Parameterized = nil, &api.Parameterized{Payload: api.PayloadOptional,
 					MetaOptional: []string{"size"}}

@@ -100,7 +100,8 @@ func (t *tables) reapable(a *allocation) bool {
 		return true
 	}
 	n, _ := t.nodes.get(t.names[a.node])
-	return t.nodeExpired(&n) && !t.latestFailure(j, a)
+	usedTry := j.runsOnce(a) && j.current().Run.HasTurn() // Without its record, the slot would run again.
+	return t.nodeExpired(&n) && !t.latestFailure(j, a) && !usedTry
 }
 
 // latestFailure reports whether the allocation has failed and has not been replaced. Such an allocation must be kept.

@@ -83,7 +83,16 @@ func (t *tables) lostItsTurn(j *job, a *allocation) bool {
 		return live < limit
 	})
 	limitReached := limit > 0 && live >= limit
-	return !j.current().Run.HasTurn() || limitReached
+	return limitReached || (!j.current().Run.HasTurn() && !t.mayResume(j, a))
+}
+
+// mayResume reports whether a run that has failed with its lost allocation may go on after all. Nothing repeats such a
+// run, so a short outage of the network must not end it. But it must not overlap with a later one.
+func (t *tables) mayResume(j *job, a *allocation) bool {
+	if !j.runsOnce(a) {
+		return false
+	}
+	return t.jobs.launches.Children(j.current().Parent)[0] == j.name
 }
 
 // ownsItsData reports whether a slot's data is still that on the node, and nothing else can have written to it.

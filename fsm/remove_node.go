@@ -29,6 +29,7 @@ func (b *RemoveNode) apply(s *state, _ string) Result {
 	var jobs []string
 	for _, a := range s.allocationsOn(n.handle) {
 		jobs = append(jobs, s.names[a.job])
+		s.noteRemovedTry(&a)
 		s.deleteAllocation(a)
 	}
 	slices.Sort(jobs)
@@ -54,7 +55,7 @@ func (t *tables) checkUnneeded(n nodeRow) error {
 			return api.Errorf(api.CodeConflict, "%s is still running on node %s. Drain the node first, or use -force to remove the node immediately", api.InstanceName(j.name, t.names[a.task], a.slot), n.node.Name)
 		case a.live():
 			return api.Errorf(api.CodeConflict, "%s may still be running on the disconnected node. If you are sure that the machine is off, use -force", api.InstanceName(j.name, t.names[a.task], a.slot))
-		case !j.current().Stopped && t.latestFailure(j, &a):
+		case !j.current().Stopped && !j.runsOnce(&a) && t.latestFailure(j, &a):
 			return api.Errorf(api.CodeConflict, "%s failed on this node and would be restarted on another node. Stop the job first, or use -force", api.InstanceName(j.name, t.names[a.task], a.slot))
 		}
 	}

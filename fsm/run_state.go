@@ -38,11 +38,12 @@ func (s *state) advanceRuns() {
 
 func (s *state) advanceRun(row *job) {
 	run, finished := row.current(), s.finished(row.name)
+	revived := run.ModifyIndex == s.index || s.counters(row.handle).live > 0 // It was restarted, scaled or recovered.
 	switch {
 	case finished && run.Run.FinishIndex == 0:
 		s.setRunState(row, api.RunState{FinishIndex: s.index, Result: s.resultOf(row)})
 		s.touch(WatchKey{Table: TableResults, Key: run.Parent})
-	case !finished && run.Run.FinishIndex != 0 && run.ModifyIndex == s.index: // It was restarted or scaled.
+	case !finished && run.Run.FinishIndex != 0 && revived:
 		s.setRunState(row, api.RunState{Queued: s.jobs.launches.MustQueue(s.currentJob(run.Parent))})
 	}
 }
@@ -84,6 +85,29 @@ func (s *state) setRunState(row *job, to api.RunState) *job {
 	run := *row.current()
 	run.Run = to
 	return s.replaceVersion(row, 0, &run)
+}
+
+// runsOnce reports whether the allocation belongs to the current version of a run that api.Job.RunsOnce applies to.
+func (j *job) runsOnce(a *allocation) bool {
+	run := j.current()
+	if run == nil || !run.Scheduled || uint64(a.version) != run.Version {
+		return false
+	}
+	i := j.versions[0].task(a.task)
+	return i >= 0 && run.RunsOnce(run.Tasks[i])
+}
+
+// noteRemovedTry must be called before an allocation is deleted with its node. It keeps the scheduler from taking the
+// slot of a run for one that has yet to start.
+func (s *state) noteRemovedTry(a *allocation) {
+	row := s.jobs.get(s.names[a.job])
+	if !row.runsOnce(a) || s.slotDone(row, a.task, a.slot) {
+		return
+	}
+	if run := row.current().Run; run.HasTurn() {
+		run.NodeRemoved = true
+		s.setRunState(row, run)
+	}
 }
 
 // noteDeletedResult lets a reader of results find out that it has fallen too far behind.

@@ -30,8 +30,12 @@ func (b *StopAllocation) apply(s *state, _ string) Result {
 		return refused(s.index, api.Errorf(api.CodeConflict, "allocation %s has already terminated (%s)",
 			s.text.Format(b.ID), a.phase))
 	}
+	j := s.jobs.get(s.names[a.job])
+	if j.runsOnce(&a) {
+		return refused(s.index, api.Errorf(api.CodeConflict, "the instances of a scheduled run are not replaced. To end the run, run 'cube task stop %s'. To start it again, run 'cube task restart %[1]s'", j.name))
+	}
 	s.emitReplaceRequested(&a)
-	r, j := s.done(), s.jobs.get(s.names[a.job])
+	r := s.done()
 	if b.NoShutdownDelay && !a.skipShutdownDelay {
 		s.skipShutdownDelay(j, a)
 	}

@@ -97,7 +97,8 @@ func (p *parser) readJobSettings(b *body, j *api.Job) {
 		j.Periodic = &api.Periodic{}
 		r.stringList("crons", &j.Periodic.Crons, 0)
 		r.text("time_zone", &j.Periodic.TimeZone)
-		r.boolean("prohibit_overlap", &j.Periodic.ProhibitOverlap)
+		j.Periodic.ProhibitOverlap = new(true)
+		r.boolean("prohibit_overlap", j.Periodic.ProhibitOverlap)
 		r.text("on_missed", &j.Periodic.OnMissed)
 	})
 	b.singleBlock("parameterized", func(r *body) {

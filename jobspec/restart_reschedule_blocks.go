@@ -6,18 +6,19 @@ import (
 	"cube/api"
 )
 
-// readRestart reads the restart block. The defaults depend on the job type.
-func readRestart(b *body, t *api.Task, kind api.JobType) {
-	if kind.Completes() {
-		t.Restart = api.DefaultBatchRestart()
-	}
+// readRestart reads the restart block. The defaults depend on the job.
+func readRestart(b *body, t *api.Task, j *api.Job) {
+	t.Restart = j.DefaultRestart()
 	b.singleBlock("restart", func(r *body) {
+		if j.Type.Completes() { // The block asks for retries, also in a periodic job.
+			t.Restart = api.DefaultBatchRestart()
+		}
 		// With more attempts than the default, the delay must be able to grow as far as for a service.
 		if r.attr("attempts") != nil {
 			t.Restart.MaxDelay = api.DefaultRestart().MaxDelay
 		}
 		readRestartKeys(r, &t.Restart)
-		if !kind.Completes() || r.hasErrors() {
+		if !j.Type.Completes() || r.hasErrors() {
 			return
 		}
 		if t.Restart.Attempts < 0 || t.Restart.Mode == api.RestartDelay {

@@ -27,3 +27,25 @@ func TestRestartDefaults(t *testing.T) {
 		}
 	}
 }
+
+func TestPeriodicJobRunsOnceUnlessItAsksForRetries(t *testing.T) {
+	for settings, want := range map[string]bool{
+		``:                            true,
+		`max_run_duration = "1h"`:     true,
+		`restart { attempts = 0 }`:    true,
+		`reschedule { attempts = 0 }`: true,
+		`restart { attempts = 1 }`:    false,
+		`restart { delay = "1m" }`:    false,
+		`restart { mode = "delay" }`:  false,
+		`reschedule { attempts = 1 }`: false, // although that is the default of other batch jobs
+	} {
+		const head = "task \"a\" {\nimage = \"a\"\ntype = \"batch\"\nperiodic { crons = [\"@daily\"] }\n"
+		file, err := Parse([]byte(head+settings+"\n}\n"), "a.hcl", nil)
+		if err != nil {
+			t.Fatalf("%s: %v", settings, err)
+		}
+		if j := file.Jobs[0]; j.RunsOnce(j.Tasks[0]) != want || j.Periodic.AllowsOverlap() {
+			t.Errorf("%s: got %+v and %+v", settings, j.Tasks[0].Restart, j.Tasks[0].Reschedule)
+		}
+	}
+}

@@ -47,7 +47,7 @@ func (p *parser) readTask(b *body, j *api.Job, name string) *api.Task {
 		readResources(r, &t.Resources)
 		p.readDevices(r, t)
 	})
-	readRestart(b, t, j.Type)
+	readRestart(b, t, j)
 	readEphemeralDisks(b, t)
 	p.readVolumes(b, t)
 	b.singleBlock("dispatch_payload", func(r *body) {

@@ -31,7 +31,7 @@ func (c *reconciler) disconnectedSlot(r *request, number uint32, in occupants) s
 		s.state, s.last = c.holderState(in.successor), in.successor
 	case in.outgoing() != nil: // The slot already has two instances, so a replacement has to wait.
 		s.beside, s.next = in.outgoing(), slotStopping
-	case r.task.Disconnect.Replace && !c.job.Type.EveryNode():
+	case r.task.Disconnect.Replace && !c.job.Type.EveryNode() && !c.job.RunsOnce(r.task):
 		s = c.slotWithout(r, number, h, in.ended)
 		s.absent = h
 	}

@@ -53,14 +53,41 @@ func (c *reconciler) scheduleRetry(t *api.Task, slots []slot) *api.Retry {
 	}
 }
 
+// usedItsTry reports whether an empty slot must stay empty because of api.Job.RunsOnce. last is its latest instance, or
+// nil. Only a user gives a run a new version, and with it another try.
+func (c *reconciler) usedItsTry(t *api.Task, last *model.AllocationRow) bool {
+	if !c.job.RunsOnce(t) {
+		return false
+	}
+	if last == nil {
+		return c.job.Run.NodeRemoved
+	}
+	return last.Version == c.job.Version && !c.neverBegan(last)
+}
+
+func (c *reconciler) neverBegan(row *model.AllocationRow) bool {
+	return row.NeverBegan(c.state.StartedAt(row.ID))
+}
+
+// reschedulesByDefault reports whether a failed instance is replaced although its task has no reschedule block.
+func (c *reconciler) reschedulesByDefault(row *model.AllocationRow) bool {
+	if row.Failure == model.FailureTimeout {
+		return false // A retry would probably time out too.
+	}
+	return !c.job.Scheduled || c.neverBegan(row)
+}
+
 // exhaustedReason returns the reason a failed instance will not be rescheduled.
 func (c *reconciler) exhaustedReason(t *api.Task) api.Reason {
 	if t.MayEnd() {
 		return ""
 	}
-	// A timeout is only rescheduled with an explicit policy.
-	timeoutIsFinal := t.MaxRunDuration > 0 && t.Reschedule == (api.Reschedule{})
-	if t.Rescheduling(c.job.Type).Attempts == 0 || timeoutIsFinal {
+	if c.job.RunsOnce(t) {
+		return reason.RunsOnce.New()
+	}
+	needsPolicy := t.MaxRunDuration > 0 || c.job.Scheduled // see reschedulesByDefault
+	lacksPolicy := needsPolicy && t.Reschedule == (api.Reschedule{})
+	if t.Rescheduling(c.job.Type).Attempts == 0 || lacksPolicy {
 		return reason.ReschedulingOff.New()
 	}
 	return reason.RescheduleLimit.New()

@@ -194,6 +194,8 @@ func (c *reconciler) emptySlot(r *request, number uint32, in occupants) slot {
 		return slot{number: number, state: slotDone, last: in.last()}
 	case in.stopping != nil:
 		return slot{number: number, state: slotStopping, last: in.stopping}
+	case c.usedItsTry(r.task, in.last()):
+		return slot{number: number, state: slotFailed, last: in.last()}
 	case in.lost != nil:
 		s = c.slotWithout(r, number, in.lost, in.ended)
 	case in.ended != nil:
@@ -256,8 +258,7 @@ func (c *reconciler) endedSlot(t *api.Task, number uint32, row *model.Allocation
 	case slotVacant: // the instance was lost or its port was taken, so this does not count as an attempt
 		s.retry = c.sameAttempt(row)
 	case slotFailed:
-		// A retry would probably time out too, so timeouts are only rescheduled with an explicit policy.
-		if row.Failure != model.FailureTimeout || t.Reschedule != (api.Reschedule{}) {
+		if t.Reschedule != (api.Reschedule{}) || c.reschedulesByDefault(row) {
 			c.reschedule(t, &s, slotVacant)
 		}
 	}

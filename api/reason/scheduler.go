@@ -168,6 +168,7 @@ const (
 	// The restart limit has been reached, and rescheduling is disabled.
 	ReschedulingOff = Plain("rescheduling-off")
 	RescheduleLimit = Plain("reschedule-limit") // both the restart and reschedule limits have been reached
+	RunsOnce        = Plain("runs-once")        // see api.Job.RunsOnce
 
 	Preempted     = Args3[string, int, int]("preempted")    // preempting job, its priority, priority of this job
 	Preempting    = Args3[int, int, []string]("preempting") // number to place, number preempted, sample names

@@ -20,7 +20,7 @@ func (c *Client) withDefaults(s api.Submission) api.Submission {
 	s.Job.Tasks = slices.Clone(s.Job.Tasks)
 	for i, t := range s.Job.Tasks {
 		if t != nil && !hasDefaults(t) {
-			s.Job.Tasks[i] = taskWithDefaults(*t, s.Job.Type)
+			s.Job.Tasks[i] = taskWithDefaults(*t, s.Job)
 		}
 	}
 	return s
@@ -34,7 +34,7 @@ func hasDefaults(t *api.Task) bool {
 	return len(set) >= 3
 }
 
-func taskWithDefaults(t api.Task, jobType api.JobType) *api.Task {
+func taskWithDefaults(t api.Task, j *api.Job) *api.Task {
 	d := api.DefaultTask(t.Name)
 	if t.Scale != nil {
 		d.Count = t.Scale.Min
@@ -46,7 +46,8 @@ func taskWithDefaults(t api.Task, jobType api.JobType) *api.Task {
 	fill(&t.Migrate.MaxParallel, d.Migrate.MaxParallel)
 	fill(&t.Migrate.Order, d.Migrate.Order)
 	fillResources(&t.Resources)
-	fillRestart(&t.Restart, jobType)
+	fill(&t.Restart, j.DefaultRestart())
+	fillRestart(&t.Restart, j.Type)
 	fillUpdate(&t.Update, d.Update)
 	t.Checks = slices.Clone(t.Checks)
 	for i, c := range t.Checks {

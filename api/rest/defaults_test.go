@@ -52,6 +52,15 @@ func TestLiteralHasTheDefaultsOfAFile(t *testing.T) {
 	}
 }
 
+func TestPeriodicJobGetsTheDefaultsOfCron(t *testing.T) {
+	job := &api.Job{Name: "report", Type: api.JobBatch, Periodic: &api.Periodic{Crons: []string{"@daily"}},
+		Tasks: []*api.Task{{Name: "report", Image: "report:1"}}}
+	got := must(must(FromEnvironment()).ValidateJobs(t.Context(), api.Submission{Job: job})).Jobs[0]
+	if !got.RunsOnce(got.Tasks[0]) || got.Periodic.AllowsOverlap() {
+		t.Errorf("got %+v and %+v", got.Periodic, got.Tasks[0].Restart)
+	}
+}
+
 func TestStoredJobKeepsItsZeros(t *testing.T) {
 	c := must(FromEnvironment())
 	must(c.RegisterJobs(t.Context(), api.Submission{Source: `task "zero" {

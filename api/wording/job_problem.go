@@ -351,10 +351,33 @@ func QueuedRun(parent *api.Job) string {
 func BlockedScheduleProblem(j *api.Job) api.Problem {
 	hint := "To see its runs, run 'cube task status " + j.Name + "'."
 	if run := j.Launched.Blocker(); run != "" {
-		hint = "If that run hangs, run 'cube task stop " + run + "'. To limit future runs, set max_run_duration."
+		hint = "If that run hangs, run 'cube task stop " + run + "'. Then, to make up for the skipped run, run 'cube task dispatch " +
+			j.Name + "'. To limit future runs, set max_run_duration."
 	}
 	return jobProblem(api.KindRunsSkipped, j.Name, api.SeverityError, "Scheduled runs are being skipped",
 		"The run at "+j.Periodic.Local(j.Launched.Time)+" was not started: "+Reason(j.Launched.Note), hint)
+}
+
+// CutShortProblem describes instances of a scheduled run that were lost or stopped, and that nothing replaces. why says
+// what has ended the example.
+func CutShortProblem(f *FailingInstances, why api.Reason) api.Problem {
+	verb := "was stopped before it had finished"
+	if f.Row.Phase == api.PhaseLost {
+		verb = "was lost, and may or may not have done its work"
+	}
+	return f.describe(api.KindRunCutShort, api.SeverityError, "cut short", verb, Reason(why), "")
+}
+
+// IncompleteRunProblem describes a scheduled run that has failed, and has no instance that says why.
+func IncompleteRunProblem(run *api.Job) api.Problem {
+	return jobProblem(api.KindRunCutShort, run.Name, api.SeverityError, "The run did not complete",
+		"Its node has been removed, or it has found none in time", "")
+}
+
+// WithDispatchHint adds the way on after a run of a periodic job has failed for good.
+func WithDispatchHint(p api.Problem, parent string) api.Problem {
+	p.Hint = strings.TrimSpace(p.Hint + " Cube doesn't repeat this run. To start another one now, run 'cube task dispatch " + parent + "'.")
+	return p
 }
 
 // MissedRunProblem describes a periodic job whose run at the given time did not start. why may be empty.

@@ -105,6 +105,7 @@ var schedulerTexts = map[reason.Kind]string{
 	reason.NoMatchingNode:  "no suitable nodes yet; instances will be placed as nodes become available",
 	reason.PlacedAgainOn:   "{1} placed on {2} again, where it previously failed: no other node can run it",
 	reason.ReschedulingOff: "restart limit reached, rescheduling is disabled",
+	reason.RunsOnce:        "a scheduled run is not repeated",
 	reason.RescheduleLimit: "restart limit and reschedule limit reached",
 	reason.Separates:       "all instances share a node",
 	reason.Preempted:       "preempted by job {1} (priority {2}, this job has {3})",

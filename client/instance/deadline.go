@@ -42,7 +42,7 @@ func (a *State) maxRunDeadline(p *Policy) time.Time {
 // the instance is restarted only if the task has a restart policy of its own that limits the number of attempts.
 func (a *State) stopOverdue(p *Policy, now time.Time) {
 	why := reason.MaxRun.New(rounded(p.MaxRun))
-	if p.RunsOnce {
+	if p.isOneOff() {
 		why = reason.HookTimeout.New(rounded(p.MaxRun))
 	}
 	a.setStatus(func(s *model.AllocationStatus) { s.Failure = model.FailureTimeout })

@@ -36,8 +36,8 @@ func (a *State) afterExit(x driver.Exit, p *Policy, now time.Time) {
 		return
 	}
 	byMachine := !x.OOM && (x.KilledBy != "" || a.Outage != OutageNone)
-	oneOff := p.RunsOnce && a.Part == ""
-	if byMachine && !oneOff { // A one-off job must not run twice.
+	mustNotRepeat := p.RunsOnce && a.Part == ""
+	if byMachine && !mustNotRepeat {
 		a.restartExcused(why, now.Add(excusedDelay))
 		return
 	}

@@ -72,3 +72,35 @@ func TestNeverRestartsOnlyAppliesToTheProgram(t *testing.T) {
 		t.Errorf("an instance that crashes after a reboot restarted %d times, want 8", a.Status.Restarts)
 	}
 }
+
+func TestScheduledRunIsNeverStartedAgain(t *testing.T) {
+	task := api.DefaultTask("report")
+	task.Restart = api.DefaultPeriodicRestart()
+	p := NewPolicy(&api.Job{Type: api.JobBatch, Scheduled: true, Tasks: []*api.Task{task}}, task, false)
+	first := run(0)
+	for _, event := range []Event{
+		Exited{Key: first.Key(), Exit: driver.Exit{Code: 1}},
+		Exited{Key: first.Key(), Exit: driver.Exit{Code: 255, KilledBy: reason.Rebooted}},
+		Exited{Key: first.Key(), Exit: driver.Exit{Interrupted: true, KilledBy: reason.EngineStopped}},
+		Exited{Key: first.Key(), Exit: goneExit(at(1))},
+		ShuttingDown{},
+		Stop{Reason: reason.AgentStopped.New()},
+	} {
+		a := step(first, event, p, at(1))
+		if a.Stage == StageStopping {
+			a = step(a, Stopped{}, p, at(2))
+		}
+		if a.Status.Phase != api.PhaseFailed || a.Status.Failure.PreventsStart() {
+			t.Errorf("%T%+[1]v: got %+v", event, a.Status)
+		}
+	}
+	if a := step(first, FileChanged{File: "app.conf"}, p, at(1)); a.Stage != StageRunning {
+		t.Errorf("a changed file has led to %+v", a.Status)
+	}
+
+	waiting := State{ID: first.ID}
+	a := step(waiting, CannotStart{Ref: waiting.Ref(), Reason: reason.DiskStalled.New()}, p, at(1))
+	if !a.Ended() || !a.Status.Failure.PreventsStart() {
+		t.Errorf("a run that can't start is not handed back: %+v", a.Status)
+	}
+}

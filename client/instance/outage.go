@@ -192,7 +192,7 @@ func (p *Policy) MayOverlap() bool { return p != nil && !p.Exclusive }
 
 // mayStartElsewhere reports whether nothing is lost if another node takes the allocation.
 func (a *State) mayStartElsewhere(p *Policy) bool {
-	if p == nil || p.RunsOnce || a.Stage != StagePending {
+	if p == nil || p.isOneOff() || a.Stage != StagePending {
 		return p.MayOverlap()
 	}
 	untouched := a.Status.StartedAt == 0 && len(a.Hooks) == 0
@@ -226,8 +226,8 @@ func (e CannotStart) apply(a *State, p *Policy, now time.Time) {
 	}
 }
 
-// OnOldAddress reports whether the instance must restart to be reachable at the node's address. A one-off job is left
-// alone, because it must not run twice.
+// OnOldAddress reports whether the instance must restart to be reachable at the node's address. It is left alone if it
+// must not run twice.
 func (a *State) OnOldAddress(p *Policy, address string) bool {
 	if len(a.Ports) == 0 {
 		return false

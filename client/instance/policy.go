@@ -17,7 +17,8 @@ type Policy struct {
 	MayComplete      bool // the same for a task of a service
 	HasDependencies  bool
 	HealthAwaited    bool // other tasks start once this one is healthy
-	RunsOnce         bool // RunsOnce is set for hooks and one-off jobs, which are never restarted.
+	RunsOnce         bool // never restarted: a hook, a one-off job, or a ScheduledRun
+	ScheduledRun     bool // see api.Job.RunsOnce; the servers replace it if it could not start
 	HasInputs        bool // see hasInputs
 	Exclusive        bool // a second copy of an instance could do harm
 	HasData          bool // it writes to a volume or a path on this node
@@ -37,6 +38,9 @@ type Policy struct {
 	withoutImageCheck *Policy      // the variant for an image without a HEALTHCHECK; nil unless the task asks for that
 }
 
+// isOneOff reports whether the instance is neither restarted nor replaced, even if it could not start.
+func (p *Policy) isOneOff() bool { return p.RunsOnce && !p.ScheduledRun }
+
 // shutdownDelay returns how long an instance keeps running after a stop was requested.
 func (p *Policy) shutdownDelay() time.Duration {
 	if p == nil {
@@ -51,9 +55,11 @@ func NewPolicy(j *api.Job, t *api.Task, moved bool) *Policy {
 		Restart: t.Restart, Batch: j.Type.Completes(), Checks: t.Checks, MinHealthy: t.Update.MinHealthyTime,
 		Memory:        t.Resources.MemoryLimit(),
 		ShutdownDelay: t.ShutdownDelay, MaxRun: t.MaxRunDuration, StopDisconnected: t.Disconnect.StopOnClientAfter,
-		Hooks: t.Parts, HasInputs: hasInputs(t), Drain: t.DrainTimeout(), RunsOnce: j.OneOff != nil,
-		needsServer: needsServer(j, t), Exclusive: writesTo(t.Mounts()) || !t.Disconnect.IsZero() || j.OneOff != nil,
+		Hooks: t.Parts, HasInputs: hasInputs(t), Drain: t.DrainTimeout(), needsServer: needsServer(j, t),
 	}
+	p.ScheduledRun = j.RunsOnce(t)
+	p.RunsOnce = p.ScheduledRun || j.OneOff != nil
+	p.Exclusive = p.RunsOnce || writesTo(t.Mounts()) || !t.Disconnect.IsZero()
 	// The extra status update is only worth its Raft write if there may be no other instance to take the traffic.
 	servesTraffic := j.Type == api.JobService && len(t.Ports) > 0
 	p.RoutesEarly = servesTraffic && (t.Count == 1 || t.HasStandbys())
@@ -139,6 +145,9 @@ func (p *Policy) Hook(name string) *Policy {
 		}
 		if h.Kind == api.KindSidecar {
 			restart := p.Restart
+			if p.ScheduledRun { // Restarting a sidecar doesn't repeat the run.
+				restart = api.DefaultBatchRestart()
+			}
 			restart.Condition = "" // A sidecar runs for as long as the main container does.
 			return &Policy{Restart: restart, Batch: p.Batch, Memory: h.Resources.MemoryLimit()}
 		}

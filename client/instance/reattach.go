@@ -106,7 +106,7 @@ func (a *State) adoptInstance(in *driver.Instance, p *Policy, now time.Time) {
 	a.Instance, a.StartedVersion = in.Handle, in.Version
 	// The instance is in Old if an earlier agent found it unstarted and retired it.
 	a.Old = slices.DeleteFunc(slices.Clone(a.Old), func(h driver.Handle) bool { return h == in.Handle })
-	mayStartAgain := p != nil && (!p.RunsOnce || a.Part != "") // A one-off job must not run twice.
+	mayStartAgain := p != nil && (!p.RunsOnce || a.Part != "")
 	if in.Unstarted && mayStartAgain {
 		// The engine may still finish this start, so the next attempt waits for the removal. That attempt doesn't count
 		// as a restart.

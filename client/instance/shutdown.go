@@ -6,7 +6,6 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/model"
 )
 
 // ShuttingDown means that the machine is about to go down. It begins a restart, and the caller must hold back the next
@@ -22,9 +21,8 @@ func (ShuttingDown) apply(a *State, p *Policy, now time.Time) {
 	if a.Stage != StageRunning {
 		return
 	}
-	if p != nil && p.RunsOnce { // A one-off job must not run twice.
-		a.setStatus(func(s *model.AllocationStatus) { s.Failure = model.FailureExit })
-		a.stopFailed(reason.NodeShutdown.New())
+	if p != nil && p.RunsOnce {
+		a.interrupt(reason.NodeShutdown.New())
 		return
 	}
 	delay := p.shutdownDelay()

@@ -46,7 +46,7 @@ type (
 func (a *State) step(event Event, p *Policy, now time.Time) {
 	switch e := event.(type) {
 	case Stop:
-		a.stopNow(e.Reason)
+		a.stopOnNode(e.Reason, p)
 	case Starting:
 		a.Stage, a.Exit = StageStarting, nil
 		a.Address = e.Address
@@ -68,7 +68,9 @@ func (a *State) step(event Event, p *Policy, now time.Time) {
 	case Removed:
 		a.removed(e, now)
 	case FileChanged:
-		a.restartRunning(reason.FileChanged.New(e.File))
+		if p == nil || !p.RunsOnce {
+			a.restartRunning(reason.FileChanged.New(e.File))
+		}
 	case machineEvent:
 		e.apply(a, p, now)
 	case Reloaded:

@@ -46,6 +46,22 @@ func (a *State) stopFailed(reason api.Reason) {
 	a.setStatus(func(s *model.AllocationStatus) { s.Health, s.Message = api.HealthUnhealthy, reason })
 }
 
+// interrupt stops a running instance that must not run twice. It fails, because it has not finished its work.
+func (a *State) interrupt(why api.Reason) {
+	a.setStatus(func(s *model.AllocationStatus) { s.Failure = model.FailureExit })
+	a.stopFailed(why)
+}
+
+// stopOnNode handles a stop that the node has decided. The servers would take a scheduled run that is merely stopped
+// for one that has completed.
+func (a *State) stopOnNode(why api.Reason, p *Policy) {
+	if p != nil && p.ScheduledRun && a.Stage == StageRunning {
+		a.interrupt(why)
+		return
+	}
+	a.stopNow(why)
+}
+
 // These constants control the backoff after a failed attempt to stop or remove an instance. Retrying more often would
 // not help if the engine is unresponsive.
 const (

@@ -58,7 +58,7 @@ func (m *Monitor) reportEarlierRuns(ctx context.Context, status *api.JobStatus) 
 		case run.Stopped && run.ModifyIndex == job.ModifyIndex:
 			m.screen.log(true, fmt.Sprintf("Stopping run %q: it is failing, and it uses an older version", run.Name))
 			stopped = append(stopped, run.Name)
-		case job.Periodic.ProhibitOverlap && olderVersion && active:
+		case !job.Periodic.AllowsOverlap() && olderVersion && active:
 			m.screen.log(true, fmt.Sprintf("Run %q still uses an older version, and no run starts until it ends. If it is stuck, run 'cube task stop %s'", run.Name, m.HintName(run.Name)))
 		}
 	}

@@ -29,10 +29,10 @@ func (t *Table) Dispatch(parent *api.Job, r *api.DispatchRequest, jobs Jobs, who
 	if err := cmp.Or(parent.CheckDispatch(r), jobs.NoRoom); err != nil {
 		return d, err
 	}
-	if p := parent.Periodic; p != nil && p.ProhibitOverlap {
+	if p := parent.Periodic; p != nil && !p.AllowsOverlap() {
 		if other := t.First(parent.Name, Active); other != "" {
 			return d, api.Errorf(api.CodeConflict,
-				"cannot dispatch job %.80q: %s is still running and prohibit_overlap is set. Wait for it, or run 'cube task stop %[2]s'", parent.Name, other)
+				"cannot dispatch job %.80q: %s is still running, and runs must not overlap. Wait for it, or run 'cube task stop %[2]s'", parent.Name, other)
 		}
 	}
 	if t.Count(parent.Name, Queued, Active) >= api.MaxUnfinished {

@@ -15,6 +15,7 @@ import (
 type Request struct {
 	Name     string
 	Time     int64                // scheduled time in Unix seconds; 0 for a dispatch
+	Next     int64                `json:",omitempty"` // the scheduled time that follows, in Unix seconds
 	Missed   bool                 `json:",omitempty"` // skip the launch because the scheduled time was missed
 	Dispatch *api.DispatchRequest `json:",omitempty"`
 	By       api.Submitter        `json:",omitzero"`  // see api.Dispatched.By
@@ -23,9 +24,13 @@ type Request struct {
 	Rehearsal *api.RehearsalOrder `json:",omitempty"`
 }
 
-// rareLaunch is the interval from which a single skipped launch is a problem. Frequent jobs may overlap now and then,
-// so they must skip two in a row.
-const rareLaunch = time.Hour
+const (
+	// maxBlocked is how long an unfinished run may delay the next one before that is a problem.
+	maxBlocked = 15 * time.Minute
+	// rareLaunch is the interval from which a single launch that is skipped for another reason is a problem. More
+	// frequent jobs must skip two in a row.
+	rareLaunch = time.Hour
+)
 
 // Jobs provides information about other jobs.
 type Jobs struct {
@@ -77,16 +82,32 @@ func (t *Table) Launch(o *Request, parent *api.Job, jobs Jobs, now time.Time) (u
 		note = reason.NamespaceFull.New(string(parent.RootNamespace()))
 	}
 	after := *parent
-	after.Launched = &api.Launched{Time: due, Note: note}
 	if note != "" {
-		last := parent.Launched
-		excused := o.Missed || reason.Has(note, reason.NotReleased) // A failed step is a problem of its own.
-		if !excused && last != nil {
-			after.Launched.Blocked = last.Note != "" || due.Sub(last.Time) >= rareLaunch
-		}
+		after.Launched = o.skipped(note, parent.Launched)
 		return &after, nil, nil
 	}
+	after.Launched = &api.Launched{Time: due}
 	return &after, jobs.childOf(parent, name, reason.LaunchedFor.New(due.Format(time.RFC3339))), nil
+}
+
+// skipped returns the record of a launch that is skipped. last is the record of the launch before, or nil.
+func (o *Request) skipped(note api.Reason, last *api.Launched) *api.Launched {
+	l := &api.Launched{Time: time.Unix(o.Time, 0).UTC(), Note: note}
+	excused := o.Missed || reason.Has(note, reason.NotReleased) // A failed step is a problem of its own.
+	if excused || last == nil {
+		return l
+	}
+	if l.Blocker() == "" {
+		l.Blocked = last.Note != "" || l.Time.Sub(last.Time) >= rareLaunch
+		return l
+	}
+	l.BlockedSince = l.Time
+	if last.Blocker() == l.Blocker() {
+		l.BlockedSince = last.BlockedSince
+	}
+	// The delay lasts until the next launch, even if the run ends now. So a daily job is blocked by its first skip.
+	l.Blocked = time.Unix(max(o.Time, o.Next), 0).Sub(l.BlockedSince) > maxBlocked
+	return l
 }
 
 // blockedBy returns the reason the launch is currently blocked, or "" if it can proceed.
@@ -94,7 +115,7 @@ func (t *Table) blockedBy(parent *api.Job, name string, jobs Jobs) api.Reason {
 	if jobs.Exists(name) {
 		return reason.JobExists.New(name)
 	}
-	if parent.Periodic.ProhibitOverlap {
+	if !parent.Periodic.AllowsOverlap() {
 		if other := t.First(parent.Name, Active); other != "" {
 			return reason.JobStillRuns.New(other)
 		}

@@ -103,7 +103,8 @@ func resize(change func(*api.Parameterized)) *api.Job {
 
 func backup(overlap bool) *api.Job {
 	return parentJob("backup", func(j *api.Job) {
-		j.Periodic = &api.Periodic{Crons: []string{"0 * * * *"}, OnMissed: api.MissedSkip, ProhibitOverlap: !overlap}
+		j.Periodic = &api.Periodic{Crons: []string{"0 * * * *"}, OnMissed: api.MissedSkip,
+			ProhibitOverlap: new(!overlap)}
 	})
 }
 
@@ -180,7 +181,7 @@ func TestSkippedLaunches(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := w.dispatch("backup", api.DispatchRequest{}); err == nil ||
-		err.Error() != `cannot dispatch job "backup": backup-00000001 is still running and prohibit_overlap is set. `+
+		err.Error() != `cannot dispatch job "backup": backup-00000001 is still running, and runs must not overlap. `+
 			`Wait for it, or run 'cube task stop backup-00000001'` {
 		t.Errorf("an overlap: %v", err)
 	}
@@ -315,5 +316,28 @@ func (w *world) check(t *rapid.T, overlap bool) {
 	}
 	if open := slices.Collect(w.table.RunsInStage("backup", Active)); !overlap && len(open) > 1 {
 		t.Fatalf("%v overlap", open)
+	}
+}
+
+func TestBlockedScheduleIsAProblemAfter15Minutes(t *testing.T) {
+	for interval, wantSkips := range map[time.Duration]int{
+		time.Minute: 16, 5 * time.Minute: 4, 15 * time.Minute: 2, time.Hour: 1, 24 * time.Hour: 1,
+	} {
+		parent, table, now := backup(false), New(), time.Unix(0, 0)
+		parent.Launched = &api.Launched{Time: now}
+		table.Update("hung", nil, &api.Job{Name: "hung", Parent: parent.Name})
+		skips := 0
+		for ; !parent.Launched.Blocked && skips < 100; skips++ {
+			now = now.Add(interval)
+			r := &Request{Name: parent.Name, Time: now.Unix(), Next: now.Add(interval).Unix()}
+			var err error
+			parent, _, err = table.Launch(r, parent, Jobs{Exists: func(string) bool { return false }}, now)
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		if skips != wantSkips {
+			t.Errorf("every %s: blocked after %d skipped launches, want %d", interval, skips, wantSkips)
+		}
 	}
 }

@@ -169,6 +169,7 @@ func (jobs Jobs) childOf(parent *api.Job, name string, origin api.Reason) *api.J
 	spec.Name = name
 	spec.Parent = parent.Name
 	spec.Origin = origin
+	spec.Scheduled = parent.Periodic != nil
 	spec.Periodic = nil
 	spec.Parameterized = nil
 	spec.Launched = nil

@@ -28,6 +28,11 @@ const (
 // OfImage reports whether the image or an artifact is at fault. A deployment doesn't wait for that to pass.
 func (f Failure) OfImage() bool { return f == FailureImage || f == FailureImageRefused }
 
+// PreventsStart reports whether the node knows that a start with this failure has not begun the program.
+func (f Failure) PreventsStart() bool {
+	return f.OfImage() || f == FailureStart || f == FailurePortTaken || f == FailureEngine
+}
+
 // External reports whether the failure was caused by the environment rather than the instance. In that case, the
 // instance is replaced immediately without using up a reschedule attempt.
 func (f Failure) External() bool {
@@ -134,6 +139,20 @@ func (r *AllocationRow) Wanted() bool { return r.Live() && r.Desired == api.Desi
 // conflicts, are excluded.
 func (r *AllocationRow) FailedPermanently() bool {
 	return r.Phase == api.PhaseFailed && !r.Failure.External()
+}
+
+// NeverBegan reports whether the node has given the instance up without ever starting its program. startedAt is
+// AllocationStatus.StartedAt. It is false for a lost or stopped instance, whose start may have gone unreported.
+func (r *AllocationRow) NeverBegan(startedAt int64) bool {
+	return r.Phase == api.PhaseFailed && r.Failure.PreventsStart() && startedAt == 0
+}
+
+// CutShort reports whether the instance has ended neither by completing nor by a failure of its own.
+func (r *AllocationRow) CutShort() bool {
+	if r.Live() {
+		return false
+	}
+	return r.Desired == api.DesiredStop || (r.Phase != api.PhaseComplete && !r.FailedPermanently())
 }
 
 // State returns the state of the instance.

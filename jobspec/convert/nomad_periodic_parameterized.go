@@ -34,6 +34,28 @@ func (n *nomad) readPeriodic(r *reader) {
 		out.attr("crons", list(lines), a.NameRange.Start.Line).named(r.path + "." + key)
 	}
 	r.copy(out, "time_zone prohibit_overlap -spec_type")
+	if out.find("prohibit_overlap") == nil {
+		out.attr("prohibit_overlap", "false", r.line).note("Nomad's default")
+	}
+}
+
+// warnOfRetries reports the retries that Nomad gives the task of a periodic job by default, and Cube doesn't.
+func (r *reader) warnOfRetries(in inherited) {
+	if r.job.find("periodic") == nil {
+		return
+	}
+	var missing []string
+	for _, policy := range []string{"restart", "reschedule"} {
+		isSet := slices.ContainsFunc(in.blocks, func(n *node) bool { return n.key == policy })
+		nomadLacksIt := policy == "reschedule" && r.everyNode
+		if !isSet && !nomadLacksIt {
+			missing = append(missing, policy)
+		}
+	}
+	if len(missing) > 0 {
+		r.warn(r.line, r.path, "unlike Nomad, Cube doesn't "+strings.Join(missing, " or ")+" a periodic run by default",
+			"if a run is safe to repeat, add "+missing[0]+" { attempts = 1 }")
+	}
 }
 
 // fiveFields removes the seconds and the year from a cron expression. Nomad accepts both fields, but Cube accepts

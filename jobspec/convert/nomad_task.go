@@ -52,6 +52,7 @@ func (n *nomad) readTask(b *hclsyntax.Block, g *group, from inherited) *nomadTas
 	t.moveArtifactPaths()
 	n.hasArtifacts = false
 	common := t.inherit(from)
+	t.warnOfRetries(common)
 	t.out.pairs("meta", lastWins(append(common.meta, t.pairs("meta")...)), t.line)
 	resources := t.blocks("resources")
 	for _, r := range resources {

@@ -143,21 +143,6 @@ task "resize" {
 	})
 }
 
-func TestHungRunIsAProblem(t *testing.T) {
-	memnet.Bubble(t, func(t *testing.T) {
-		c, chat := newNotifyCluster(t, 1, func(a *Agent) {
-			a.addWebhook(problemsOnly("ops"))
-		})
-		c.Submit(fakeTask("dump", `type = "batch"`, `config { run_for = "270s" }`,
-			"periodic {\ncrons = [\"* * * * *\"]\nprohibit_overlap = true\n}"))
-		time.Sleep(150 * time.Second) // A single overlap is normal.
-		c.shows("dump", api.JobWaiting, "", 0)
-		c.shows("dump", api.JobBlocked, "was not started", time.Minute)
-		c.shows("dump", api.JobWaiting, "", 160*time.Second)
-		chat.accepts("ops", 30*time.Second, "Error: dump: Scheduled runs are being skipped", "Resolved")
-	})
-}
-
 func TestRunsThatFitNowhereBlockTheirSchedule(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 1, 1)

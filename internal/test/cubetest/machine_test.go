@@ -22,6 +22,7 @@ const (
   periodic {
     crons = ["* * * * *"]
   }
+  config { run_for = "1s" }
 }`
 )
 

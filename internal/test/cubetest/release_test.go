@@ -350,7 +350,10 @@ task "invoices" {
   type   = "batch"
   driver = "fake"
   image  = %[1]q
-  periodic { crons = ["*/10 * * * *"] }
+  periodic {
+    crons            = ["*/10 * * * *"]
+    prohibit_overlap = false
+  }
 }`
 
 func TestReleaseStepGuardsTheOtherJobsOfItsFile(t *testing.T) {

@@ -135,8 +135,7 @@ func TestDispatch(t *testing.T) {
 		"-meta", "size=800", "resize")
 }
 
-// TestDispatchPeriodicJob starts a periodic job immediately, but not while it is already running if it prohibits
-// overlaps.
+// TestDispatchPeriodicJob starts a periodic job immediately, but not while it is already running.
 func TestDispatchPeriodicJob(t *testing.T) {
 	if onOwnMachine(t) {
 		return
@@ -148,13 +147,12 @@ task "backup" {
   image = %q
   args  = ["-listen", "none", "-exit-after", "4s", "-lines", "1"]
   periodic {
-    crons            = ["30 2 29 2 *"]
-    prohibit_overlap = true
+    crons = ["30 2 29 2 *"]
   }
 }
 `, helloimage.Tag)))
 	name := strings.TrimSpace(f.says(0, "backup-", "task", "dispatch", "-detach", "backup"))
-	f.says(1, name+" is still running and prohibit_overlap is set", "task", "dispatch", "backup")
+	f.says(1, name+" is still running, and runs must not overlap", "task", "dispatch", "backup")
 	f.says(1, `job "backup" is periodic and does not accept a payload or meta`, "task", "dispatch", "-meta", "a=b",
 		"backup")
 	waittest.Eventually(f.t, "the job is complete", generous, func() error {

@@ -21,7 +21,7 @@ func (w *world) submitParent(name string, n int) {
 	if name == "tick" {
 		job.Periodic = &api.Periodic{Crons: []string{rapid.SampledFrom([]string{"*/3 * * * *", "*/10 * * * *",
 			"15 * * * *"}).Draw(w.t, "cron")},
-			ProhibitOverlap: rapid.Bool().Draw(w.t, "prohibit_overlap"),
+			ProhibitOverlap: new(rapid.Bool().Draw(w.t, "prohibit_overlap")),
 			OnMissed:        rapid.SampledFrom([]string{api.MissedSkip, api.MissedRun}).Draw(w.t, "on_missed")}
 	} else {
 		job.Parameterized = &api.Parameterized{Payload: api.PayloadOptional, MetaOptional: []string{"size"}}
@@ -124,7 +124,7 @@ func (w *world) checkLaunch(before, after *fsm.Snapshot, order *fsm.LaunchJob, r
 				asked.ID == order.Dispatch.ID {
 				w.fatalf("%s was launched, although request %q had already launched %s", n.Name, asked.ID, other)
 			}
-			if parent.Periodic != nil && parent.Periodic.ProhibitOverlap && !finished(after, other) {
+			if parent.Periodic != nil && !parent.Periodic.AllowsOverlap() && !finished(after, other) {
 				w.fatalf("%s was launched, although %s has not finished", n.Name, other)
 			}
 		}

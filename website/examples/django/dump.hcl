@@ -10,6 +10,8 @@ task "shop-dump" {
   image = var.postgres_image
   args  = ["sh", "-ec", "pg_dump --format custom --file /dumps/partial; mv /dumps/partial /dumps/$(date +%a).dump"]
 
+  max_run_duration = "2h"
+
   env {
     PGHOST     = "db.shop.cube.internal"
     PGDATABASE = "shop"
@@ -21,8 +23,7 @@ task "shop-dump" {
   ephemeral_disk { destination = "/var/lib/postgresql" } # the image's VOLUME
 
   periodic {
-    crons            = ["30 2 * * *"]
-    prohibit_overlap = true
-    on_missed        = "run"
+    crons     = ["30 2 * * *"]
+    on_missed = "run"
   }
 }

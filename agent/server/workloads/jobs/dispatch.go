@@ -110,7 +110,7 @@ func offers(snapshot *fsm.Snapshot, j *api.Job, o scheduler.Options) *api.Offers
 		out.Runs = 0
 	case j.Parameterized != nil:
 		out.Runs = cmp.Or(j.Parameterized.Parallel, out.Runs)
-	case j.Periodic.ProhibitOverlap:
+	case !j.Periodic.AllowsOverlap():
 		out.Runs = 1
 	}
 	// A dispatch returns before its run is placed. The caller must not be offered the same room again meanwhile.

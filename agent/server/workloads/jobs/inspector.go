@@ -98,7 +98,7 @@ func (in *inspector) taskProblems(j *api.Job, summary *api.JobSummary) (found []
 		p.Job = cmp.Or(j.Parent, j.Name)
 		p.Task = task
 		p.ID = "task/" + p.Job + "/" + task
-		found = append(found, in.withRevertHint(p, summary))
+		found = append(found, in.withDispatchHint(in.withRevertHint(p, summary), j, summary))
 	}
 	instances := in.scanInstances(j, summary)
 	var waiting []*api.Explanation
@@ -117,6 +117,9 @@ func (in *inspector) taskProblems(j *api.Job, summary *api.JobSummary) (found []
 	for _, e := range waiting {
 		add(e.Task, wording.DuringUpdate(wording.NotPlacedProblem(j, e, nil), summary))
 	}
+	if len(found) == 0 && summary.Status == api.JobFailed && in.isOnSchedule(j) {
+		add(j.Tasks[0].Name, wording.IncompleteRunProblem(j))
+	}
 	if len(found) == 0 && summary.Counts.Queued > 0 && in.awaitsScheduler(j) {
 		add("", wording.UnexplainedProblem(j, summary.Counts.Queued))
 	}
@@ -130,6 +133,9 @@ func (in *inspector) instanceProblem(j *api.Job, t *api.Task, s *troubledInstanc
 	var found []api.Problem
 	if s != nil && s.failing.Count > 0 {
 		found = append(found, wording.FailureProblem(&s.failing, t))
+	}
+	if p, ok := in.cutShortProblem(j, t); ok {
+		found = append(found, p)
 	}
 	if unplaced != nil && unplaced.NoNodeFits() {
 		nearest := in.nearestNode(j, unplaced)
@@ -175,18 +181,6 @@ func (in *inspector) withRevertHint(p api.Problem, s *api.JobSummary) api.Proble
 		return wording.WithRevertHint(p, target.Version)
 	}
 	return p
-}
-
-// laterRunCompleted reports whether j is a run of a periodic job that has succeeded since.
-func (in *inspector) laterRunCompleted(j *api.Job) (found bool) {
-	if parent := in.Job(j.Parent); parent == nil || parent.Periodic == nil {
-		return false
-	}
-	in.Launches().Each(j.Parent, func(name string) bool { // newest first
-		found = in.Summary(name).Status == api.JobComplete
-		return !found && name != j.Name
-	})
-	return found
 }
 
 // troubledInstances groups the instances of one task by their kind of problem.
@@ -283,11 +277,9 @@ func (in *inspector) hasCrashed(j *api.Job, row *model.AllocationRow) bool {
 		return false // Building an allocation is too slow for a large job that is starting.
 	}
 	a, _ := in.Allocation(row.ID)
-	parent := in.Job(j.Parent)
-	scheduled := parent != nil && parent.Periodic != nil && !parent.Stopped
 	failedLongAgo := a.Phase == api.PhaseFailed && !a.FinishedAt.IsZero() &&
 		in.now.Sub(a.FinishedAt) >= failedBatchMemory
-	forgotten := j.Type.Completes() && !scheduled && failedLongAgo
+	forgotten := j.Type.Completes() && !in.isOnSchedule(j) && failedLongAgo
 	return a.Crashing(in.now) && !forgotten
 }
 

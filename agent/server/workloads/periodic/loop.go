@@ -87,7 +87,7 @@ func DueLaunch(j *api.Job, now time.Time) (entry *fsm.LaunchJob, next time.Time,
 	if latest.IsZero() {
 		return nil, next, nil
 	}
-	entry = &fsm.LaunchJob{Request: launch.Request{Name: j.Name, Time: latest.Unix()}}
+	entry = &fsm.LaunchJob{Request: launch.Request{Name: j.Name, Time: latest.Unix(), Next: next.Unix()}}
 	entry.Missed = now.Sub(latest) > launchGrace && j.Periodic.OnMissed != api.MissedRun
 	return entry, next, nil
 }

@@ -85,7 +85,7 @@ func (c *launchRig) lead(d time.Duration) {
 func TestYearOfLaunches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // virtual time starts at 2000-01-01 00:00 UTC
 		c := newLaunchRig(t)
-		c.register(&api.Periodic{Crons: []string{"30 2 * * *"}, TimeZone: "Europe/Berlin"})
+		c.register(&api.Periodic{Crons: []string{"30 2 * * *"}, TimeZone: "Europe/Berlin", ProhibitOverlap: new(false)})
 		end := time.Now().AddDate(1, 0, 0)
 		for lap := 0; time.Now().Before(end); lap++ {
 			c.lead(time.Duration(1+lap%5)*24*time.Hour + time.Duration(lap)*time.Minute)
@@ -130,7 +130,7 @@ func TestMissedLaunches(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				k := newLaunchRig(t)
 				time.Sleep(time.Hour)
-				k.register(&api.Periodic{Crons: []string{c.crons}, OnMissed: c.missed})
+				k.register(&api.Periodic{Crons: []string{c.crons}, OnMissed: c.missed, ProhibitOverlap: new(false)})
 				k.lead(time.Millisecond)
 				k.done = nil
 				time.Sleep(c.away)
@@ -149,7 +149,7 @@ func TestMissedLaunches(t *testing.T) {
 func TestUnfinishedLaunches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newLaunchRig(t)
-		c.register(&api.Periodic{Crons: []string{"* * * * *"}})
+		c.register(&api.Periodic{Crons: []string{"* * * * *"}, ProhibitOverlap: new(false)})
 		for range api.MaxUnfinished {
 			if err := c.apply(&fsm.LaunchJob{Request: order.Request{Name: "job",
 				Dispatch: &api.DispatchRequest{}}}); err != nil {
@@ -179,9 +179,9 @@ func TestLaunchesNoticeChanges(t *testing.T) {
 		c := newLaunchRig(t)
 		go func() {
 			time.Sleep(90 * time.Minute)
-			c.register(&api.Periodic{Crons: []string{"0 * * * *"}})
+			c.register(&api.Periodic{Crons: []string{"0 * * * *"}, ProhibitOverlap: new(false)})
 			time.Sleep(45 * time.Minute) // 02:15
-			c.register(&api.Periodic{Crons: []string{"30 * * * *"}})
+			c.register(&api.Periodic{Crons: []string{"30 * * * *"}, ProhibitOverlap: new(false)})
 			time.Sleep(30 * time.Minute) // 02:45
 			if err := c.apply(&fsm.StopJob{Name: "job"}); err != nil {
 				t.Error(err)

@@ -55,7 +55,7 @@ func (c *launchRig) must(b fsm.Body) {
 func TestTimelineOfPeriodicJob(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // virtual time starts at 2000-01-01 00:00 UTC
 		c := newLaunchRig(t)
-		c.register(&api.Periodic{Crons: []string{"0 * * * *"}, ProhibitOverlap: true, OnMissed: api.MissedSkip})
+		c.register(&api.Periodic{Crons: []string{"0 * * * *"}, OnMissed: api.MissedSkip})
 		c.tells("job", "00:00:00 version 1 submitted")
 		c.lead(time.Hour + time.Minute)
 		c.tells("job", "00:00:00 version 1 submitted",

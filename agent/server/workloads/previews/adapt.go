@@ -95,6 +95,11 @@ func (a *adapter) note(format string, args ...any) {
 func (a *adapter) adaptJob(j *api.Job) error {
 	j.Priority = api.MinPriority // Other jobs go first, and may take its place.
 	if j.Periodic != nil {
+		for _, t := range j.Tasks {
+			if j.RunsOnce(t) { // Without its schedule, a failed run would be rescheduled.
+				t.Reschedule = api.Reschedule{DelayFunction: api.DelayConstant}
+			}
+		}
 		j.Periodic = nil
 		j.Parameterized = cmp.Or(j.Parameterized, &api.Parameterized{})
 		a.note("%s: no schedule; to run it, use 'cube task dispatch %s'", api.ShortName(j.Name), j.Name)
