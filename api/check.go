@@ -309,6 +309,19 @@ func (t *Task) DefaultChecks(jobType JobType) (checks []Check) {
 	return checks
 }
 
+// UncheckedPublishedPorts returns the labels of the routed or exposed TCP ports to which none of the task's own checks
+// connects, unless they have check = false.
+func (t *Task) UncheckedPublishedPorts() (labels []string) {
+	for _, p := range t.tcpPorts() {
+		connects := func(c Check) bool { return c.Port == p.Label && !c.Type.RunsCommand() }
+		wantsCheck := t.publishes(p.Label) && !p.NoCheck
+		if wantsCheck && !slices.ContainsFunc(t.Checks, connects) {
+			labels = append(labels, p.Label)
+		}
+	}
+	return labels
+}
+
 // publishes reports whether a route or an exposed port leads to the port with the given label.
 func (t *Task) publishes(label string) bool {
 	return slices.ContainsFunc(t.Routes, func(r Route) bool { return r.Port == label }) ||

@@ -152,3 +152,14 @@ func TestDefaultChecks(t *testing.T) {
 		}
 	}
 }
+
+func TestUncheckedPublishedPorts(t *testing.T) {
+	task := Task{
+		Ports:  []Port{{Label: "http"}, {Label: "checked"}, {Label: "private"}, {Label: "off", NoCheck: true}},
+		Routes: []Route{{Port: "http"}, {Port: "checked"}, {Port: "off"}},
+		Checks: []Check{{Type: CheckExec, Port: "http"}, {Type: CheckHTTP, Port: "checked"}},
+	}
+	if got := task.UncheckedPublishedPorts(); len(got) != 1 || got[0] != "http" {
+		t.Errorf("got %q, want only http", got)
+	}
+}

@@ -49,7 +49,7 @@ const (
 	// These replace the output of a failed check.
 	NotListening = Args1[int]("not-listening")                 // port
 	OtherPort    = Args2[string, int]("other-port")            // addresses that the program listens on, port
-	LoopbackOnly = Args2[netip.AddrPort, int]("loopback-only") // address that the program listens on, port
+	OtherAddress = Args2[netip.AddrPort, int]("other-address") // address that the program listens on, port
 
 	// Killed ends a status message for some time after a kill. Its args are the number of kills and their cause,
 	// which is ChildMemory, NodeMemory, NodeMemoryChild or one of the codes below.

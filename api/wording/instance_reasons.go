@@ -33,7 +33,7 @@ var instanceTexts = map[reason.Kind]string{
 
 	reason.NotListening: "nothing listens on port {1}",
 	reason.OtherPort:    "listens on {1}, but the port block says {2}",
-	reason.LoopbackOnly: "listens on {1}, which can't be reached from outside. Make it listen on 0.0.0.0:{2}",
+	reason.OtherAddress: "listens on {1}, which can't be reached from outside. Make it listen on 0.0.0.0:{2}",
 
 	reason.KillTimeout: "killed because it did not stop within kill_timeout ({1})",
 	reason.Rebooted:    "killed when the node rebooted without warning or lost power",

@@ -92,7 +92,13 @@ func (p *Prober) probe(r *runner.Loop, a *instance.Allocation, check int) {
 		p.inspectImage(r, a, q)
 		return
 	}
-	diagnose := p.portDiagnosis(r, a, c)
+	diagnose := p.portDiagnosis(r, a, c.Port)
+	var unchecked []portDiagnosis
+	if !policy.DefaultChecks && !c.RoutingOnly {
+		for _, label := range task.UncheckedPublishedPorts() {
+			unchecked = append(unchecked, p.portDiagnosis(r, a, label))
+		}
+	}
 	target := p.probeTarget(r, a, c)
 	if task.Confidential() {
 		target.Redact = p.cfg.Redactor(r, a.ID())
@@ -101,6 +107,9 @@ func (p *Prober) probe(r *runner.Loop, a *instance.Allocation, check int) {
 	r.Go(func(r *runner.Handle) {
 		start := time.Now()
 		failure := runProbe(policy.DefaultChecks, diagnose, func() string { return p.connect(running, c, target) })
+		if failure == "" {
+			failure = findUnreachableListener(unchecked)
+		}
 		engineMatters := c.Type == api.CheckExec || c.RestartAfter > 0 // Commands and restarts need the engine.
 		if failure != "" && engineMatters {
 			pingEngine(r)
@@ -265,15 +274,29 @@ func runProbe(isDefault bool, diagnose portDiagnosis, connect func() string) (fa
 	return cmp.Or(string(problem), failure)
 }
 
-// portDiagnosis returns the diagnosis for the port of check c. Unlike this method, it may be called on any goroutine.
-func (p *Prober) portDiagnosis(r *runner.Loop, a *instance.Allocation, c *api.Check) portDiagnosis {
+// findUnreachableListener returns a failure if the program listens on one of the ports, but not where the edge calls
+// it. A check can pass in spite of that, as 'curl localhost' does inside of the instance.
+func findUnreachableListener(ports []portDiagnosis) (failure string) {
+	for _, diagnose := range ports {
+		if problem, _ := diagnose(); reason.Has(problem, reason.OtherAddress) {
+			return string(problem)
+		}
+	}
+	return ""
+}
+
+// portDiagnosis returns the diagnosis for a port. Unlike this method, it may be called on any goroutine.
+func (p *Prober) portDiagnosis(r *runner.Loop, a *instance.Allocation, label string) portDiagnosis {
 	var lister driver.SocketLister
 	if d := r.Driver(a); d != nil && !r.EngineDown(a) {
 		lister, _ = d.(driver.SocketLister)
 	}
 	running := r.Context()
 	handle, ports := a.Instance(), a.Ports()
-	i := slices.IndexFunc(ports, func(b api.PortBinding) bool { return b.Label == c.Port })
+	i := slices.IndexFunc(ports, func(b api.PortBinding) bool { return b.Label == label })
+	tcp := &api.Check{Type: api.CheckTCP, Port: label, Timeout: api.DefaultCheckTimeout}
+	target := p.probeTarget(r, a, tcp)
+	connects := func() bool { return p.connect(running, tcp, target) == "" }
 	return func() (api.Reason, bool) {
 		if lister == nil || i < 0 {
 			return "", false
@@ -284,19 +307,23 @@ func (p *Prober) portDiagnosis(r *runner.Loop, a *instance.Allocation, c *api.Ch
 		if err != nil {
 			return "", false
 		}
-		return portProblem(sockets, ports[i], ports, p.cfg.Node.Describe().PortAddress()), true
+		return portProblem(sockets, ports[i], ports, p.cfg.Node.Describe().PortAddress(), connects), true
 	}
 }
 
 // portProblem returns why the wanted port can't be reached at the node's address, or "" if it can.
-func portProblem(s driver.Sockets, wanted api.PortBinding, all []api.PortBinding, node string) api.Reason {
+//
+// If the program listens on only one of its addresses, the sockets don't show whether the node's port leads there. Only
+// then does portProblem call connects, which tries it.
+func portProblem(s driver.Sockets, wanted api.PortBinding, all []api.PortBinding, node string,
+	connects func() bool) api.Reason {
 	number := func(b api.PortBinding) int {
 		if s.OnHost {
 			return b.Host
 		}
 		return cmp.Or(b.To, b.Host)
 	}
-	var loopback netip.AddrPort
+	var single netip.AddrPort // on the right port, but not on all addresses
 	var others []string
 	for _, local := range slices.SortedFunc(slices.Values(s.Addresses), netip.AddrPort.Compare) {
 		port := int(local.Port())
@@ -309,16 +336,18 @@ func portProblem(s driver.Sockets, wanted api.PortBinding, all []api.PortBinding
 			if !slices.ContainsFunc(all, func(b api.PortBinding) bool { return number(b) == port }) {
 				others = append(others, local.String())
 			}
-		case !local.Addr().IsLoopback(), s.OnHost && local.Addr().String() == node:
+		case local.Addr().Unmap().IsUnspecified(), s.OnHost && local.Addr().String() == node:
 			return ""
 		default:
-			loopback = cmp.Or(loopback, local)
+			single = cmp.Or(single, local)
 		}
 	}
 	others = slices.Compact(others)
 	switch {
-	case loopback.IsValid():
-		return reason.LoopbackOnly.New(loopback, number(wanted))
+	case single.IsValid() && connects():
+		return ""
+	case single.IsValid():
+		return reason.OtherAddress.New(single, number(wanted))
 	case len(others) > 0:
 		others = others[:min(len(others), maxListedSockets)]
 		return reason.OtherPort.New(strings.Join(others, " and "), number(wanted))

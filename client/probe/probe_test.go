@@ -17,12 +17,18 @@ func TestPortProblem(t *testing.T) {
 	for _, c := range []struct {
 		sockets   string
 		onHost    bool
+		connects  bool
 		want      string
 		elsewhere bool
 	}{
 		{sockets: "0.0.0.0:8080"},
 		{sockets: "127.0.0.1:8080 [::]:8080"},
 		{sockets: "127.0.0.1:20001", onHost: true},
+		{sockets: "172.27.0.5:8080", connects: true},
+		{sockets: "172.27.1.5:8080", elsewhere: true,
+			want: "listens on 172.27.1.5:8080, which can't be reached from outside. Make it listen on 0.0.0.0:8080"},
+		{sockets: "10.0.0.5:20001", onHost: true, elsewhere: true,
+			want: "listens on 10.0.0.5:20001, which can't be reached from outside. Make it listen on 0.0.0.0:20001"},
 		{want: "nothing listens on port 8080"},
 		{sockets: "0.0.0.0:4369", want: "nothing listens on port 8080"},
 		{sockets: "127.0.0.1:3000", want: "listens on 127.0.0.1:3000, but the port block says 8080", elsewhere: true},
@@ -33,7 +39,7 @@ func TestPortProblem(t *testing.T) {
 		for text := range strings.FieldsSeq(c.sockets) {
 			s.Addresses = append(s.Addresses, netip.MustParseAddrPort(text))
 		}
-		problem := portProblem(s, ports[0], ports, "127.0.0.1")
+		problem := portProblem(s, ports[0], ports, "127.0.0.1", func() bool { return c.connects })
 		if got := wording.Reason(problem); got != c.want {
 			t.Errorf("%q: got %q, want %q", c.sockets, got, c.want)
 		}
@@ -62,5 +68,18 @@ func TestRunProbe(t *testing.T) {
 		if got := runProbe(c.isDefault, c.diagnose, func() string { return c.connect }); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
+	}
+}
+
+func TestPassingCheckDoesNotHideAnUnreachableListener(t *testing.T) {
+	finds := func(problem api.Reason) portDiagnosis { return func() (api.Reason, bool) { return problem, true } }
+	loopback := reason.OtherAddress.New(netip.MustParseAddrPort("127.0.0.1:80"), 80)
+	// A task with a check of its own decides itself whether it has to listen at all.
+	ports := []portDiagnosis{finds(""), finds(reason.NotListening.New(81))}
+	if got := findUnreachableListener(ports); got != "" {
+		t.Errorf("got %q, want no failure", got)
+	}
+	if got := findUnreachableListener(append(ports, finds(loopback))); got != string(loopback) {
+		t.Errorf("got %q, want %q", got, loopback)
 	}
 }

@@ -206,5 +206,5 @@ func ListensElsewhere(r api.Reason) bool {
 	if _, output, ok := reason.Check.Parse(r); ok {
 		r, _ = reason.As(output)
 	}
-	return reason.Has(r, reason.OtherPort, reason.LoopbackOnly)
+	return reason.Has(r, reason.OtherPort, reason.OtherAddress)
 }
