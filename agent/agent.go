@@ -182,6 +182,7 @@ func (a *Agent) open() error {
 		Listener: a.budgets.strangers.Listener(a.rpc), Dial: a.cfg.Network.Dial, Advertise: self.RPCAddr,
 		Joining: len(a.cfg.Join) > 0, BootstrapExpect: a.cfg.Server.BootstrapExpect, Dev: a.cfg.Dev,
 		MeasureHost:    a.hostMeasurer(),
+		Networks:       a.machineNetworks,
 		Membership:     a.pool,
 		Addresses:      a.addresses,
 		ImageStoreSize: a.cfg.Server.ImageStoreSize,

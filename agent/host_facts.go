@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"cube/client/edge/vip"
 	"cube/internal/lib/diskspace"
 	"cube/internal/model"
 )
@@ -41,6 +42,18 @@ func (a *Agent) hostMeasurer() func(context.Context, model.HostQuery) model.Host
 		facts.Uptime = time.Since(started)
 		return facts
 	}
+}
+
+// machineNetworks lists the networks that the cluster's range must avoid.
+func (a *Agent) machineNetworks() model.MachineNetworks {
+	if a.cfg.MachineNetworks != nil {
+		return a.cfg.MachineNetworks()
+	}
+	list, err := vip.MachineNetworks()
+	if err != nil {
+		a.logger.Warn("cannot tell whether the cluster's range is free on this machine", "error", err)
+	}
+	return list
 }
 
 // measureHost collects facts about this machine. Facts that can't be read are left at zero.

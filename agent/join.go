@@ -152,6 +152,7 @@ func (a *Agent) joiner(c *identity.Credentials) *join.Joiner {
 	return &join.Joiner{
 		Credentials: c, Name: a.cfg.Name, Dial: a.cfg.Network.Dial, Invitation: a.cfg.Invitation,
 		LocalInvitation: a.localInvitation, Edge: a.cfg.Edge.Enabled && c.Self().Role == api.RoleClient,
+		Networks: a.machineNetworks,
 		Chosen: func(ctx context.Context, addr string) bool {
 			return slices.Contains(gossip.Resolve(ctx, a.cfg.Join), address.Of(addr))
 		},

@@ -7,7 +7,7 @@ import (
 
 func TestAgentPortIn(t *testing.T) {
 	n := &Node{Address: "10.0.0.1", Tunnel: NodeTunnel{Port: 5558},
-		Network:    NodeNetwork{Address: netip.MustParseAddr("198.18.0.1")},
+		Network:    NodeNetwork{Address: netip.MustParseAddr("10.82.0.1")},
 		Attributes: map[string]string{AttributeAgentPorts: "127.0.0.1:5555/tcp [::]:5556/tcp 10.0.0.1:5557/udp junk"}}
 	for _, c := range []struct {
 		port Port

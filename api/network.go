@@ -6,8 +6,12 @@ import (
 	"slices"
 )
 
-// DefaultNetworkRange is reserved for benchmarks (RFC 2544), so neither the Internet nor a typical LAN uses it.
-const DefaultNetworkRange = "198.18.0.0/15"
+const (
+	// DefaultNetworkRange is the range of a new cluster, unless its first machine uses those addresses.
+	DefaultNetworkRange = "10.82.0.0/15"
+	// BenchmarkRange (RFC 2544) is the last resort. Nobody routes it, but programs don't trust a proxy there.
+	BenchmarkRange = "198.18.0.0/15"
+)
 
 // Network holds a cluster's settings for its private network. The zero value has the defaults.
 //
@@ -30,10 +34,10 @@ func (n *Network) Complete() error {
 	return nil
 }
 
-// isPrivateRange reports whether r lies in a private IPv4 network, in the default range, or in the range for
+// isPrivateRange reports whether r lies in a private IPv4 network, in BenchmarkRange, or in the range for
 // carrier-grade NAT.
 func isPrivateRange(r netip.Prefix) bool {
-	for _, text := range []string{DefaultNetworkRange, "100.64.0.0/10"} {
+	for _, text := range []string{BenchmarkRange, "100.64.0.0/10"} {
 		p := netip.MustParsePrefix(text)
 		if p.Contains(r.Addr()) && p.Bits() <= r.Bits() {
 			return true
@@ -67,7 +71,7 @@ func (n Network) subnet(bits int, index uint32) netip.Prefix {
 
 // PrivateNetworks returns the networks that the Internet doesn't route.
 func PrivateNetworks() (list []netip.Prefix) {
-	for _, text := range []string{"10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "198.18.0.0/15",
+	for _, text := range []string{"10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", BenchmarkRange,
 		"192.0.2.0/24", "198.51.100.0/24", "203.0.113.0/24", "fc00::/7"} {
 		list = append(list, netip.MustParsePrefix(text))
 	}

@@ -190,7 +190,8 @@ func (s SchedulingSettings) GracePeriods() (failed, disconnected time.Duration) 
 
 // NetworkSettings configures the private network.
 type NetworkSettings struct {
-	Range string `json:",omitempty" hcl:"range,optional"` // such as "10.200.0.0/15"
+	// Range, such as "10.200.0.0/15", is chosen when the cluster is created. A request without one keeps it.
+	Range string `json:",omitempty" hcl:"range,optional"`
 }
 
 // Parse returns the network that the settings describe.

@@ -25,14 +25,17 @@ const (
 	maxBackupsKept  = 1000 // Listing backups requires one request per backup.
 )
 
-// Complete canonicalizes and validates the settings. Credentials that they leave out are taken from current. The error
-// names the block, and never quotes a credential.
+// Complete canonicalizes and validates the settings. If they leave out credentials or the network's range, it takes
+// those from current. The error names the block, and never quotes a credential.
 func (s *Settings) Complete(current *Settings) error {
 	// ReplaceCredentials also copies the blocks, so canonicalize doesn't change the caller's slices.
 	*s = *s.ReplaceCredentials(func(_ string, c Credential) Credential {
 		return Credential(strings.TrimSpace(string(c)))
 	})
 	s.canonicalize()
+	if s.Network.Range == "" {
+		s.Network.Range = current.Network.Range
+	}
 	stored := current.Credentials()
 	*s = *s.ReplaceCredentials(func(place string, c Credential) Credential {
 		leftOut := c == "" || c == RedactedValue

@@ -194,7 +194,7 @@ func TestAllowNeedsANodeThatEnforcesIt(t *testing.T) {
 func TestServiceShowsItsAddressAndCallers(t *testing.T) {
 	withRefusals(t, func(u user, _ *cubetest.Cluster, _ refuseFunc) {
 		u.types(0, "service", "db")
-		u.shows("Address = 198.19.")
+		u.shows("Address = 10.83.")
 		u.shows("this namespace (sql)")
 		u.runs(0, databaseWith(`allow = ["web"]`))
 		u.types(0, "service", "db")

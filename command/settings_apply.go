@@ -22,7 +22,8 @@ func newSettingsApply(m *cli.Meta) *cli.Command {
 		Synopsis: "Replace the cluster's settings with a file's",
 		Description: `
 Shows how the file differs from the cluster's settings, and replaces all of them. What the file leaves out goes back to
-its default, so start from 'cube settings show' if you don't have the file. No server needs a restart.
+its default, so start from 'cube settings show' if you don't have the file. The network's range stays unless the file
+sets one. No server needs a restart.
 
 The leader first tries each store, webhook, CA, DNS provider and sign-on provider whose access has changed. A new webhook
 gets a test message. If anything fails, nothing changes. Removing a backup, notify, heartbeat, dns or oidc block or

@@ -33,9 +33,6 @@ func formatSettings(settings *api.Settings) string {
 	for _, d := range api.DiffSettings(&api.Settings{}, settings) {
 		blocks = append(blocks, formatSettingsBlock(d))
 	}
-	if len(blocks) == 0 {
-		return "# All settings have their defaults.\n"
-	}
 	escapeTemplates := strings.NewReplacer("${", "$${", "%{", "%%{")
 	text := escapeTemplates.Replace(strings.Join(blocks, "\n"))
 	return string(hclwrite.Format([]byte(text)))

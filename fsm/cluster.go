@@ -7,10 +7,12 @@ import (
 	"cube/internal/model"
 )
 
-// InitCluster sets the cluster ID and keys. It is the first log entry in a new cluster and can only be applied once.
+// InitCluster sets the cluster's ID, its keys and the range of its private network. It is the first log entry in a new
+// cluster and can only be applied once.
 type InitCluster struct {
 	ClusterID string
-	Trust     *TrustState `json:",omitempty"`
+	Trust     *TrustState         `json:",omitempty"`
+	Network   api.NetworkSettings `json:",omitzero"`
 }
 
 func (b *InitCluster) apply(s *state, _ string) Result {
@@ -20,8 +22,17 @@ func (b *InitCluster) apply(s *state, _ string) Result {
 	if b.ClusterID == "" {
 		return refused(s.index, api.Errorf(api.CodeInvalid, "cluster ID must not be empty"))
 	}
+	network, err := b.Network.Parse()
+	if err != nil {
+		return refused(s.index, err)
+	}
 	s.clusterID, s.text = b.ClusterID, model.NewIDText(b.ClusterID)
 	s.replaceTrust(b.Trust)
+	if b.Network.Range != "" {
+		s.settings = &api.Settings{Network: b.Network}
+		s.touch(WatchKey{Table: TableSettings})
+		s.setNetwork(network)
+	}
 	return s.done()
 }
 

@@ -53,6 +53,8 @@ type Config struct {
 
 	// MeasureHost lets tests replace the host checks run by 'cube operator doctor'.
 	MeasureHost func(context.Context, model.HostQuery) model.HostFacts
+	// MachineNetworks lets tests replace the machine's routing tables.
+	MachineNetworks func() model.MachineNetworks
 
 	// NoSync lets tests count generations without waiting for the disk.
 	NoSync bool

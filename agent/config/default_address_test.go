@@ -15,7 +15,7 @@ func TestChooseAddress(t *testing.T) {
 	for _, c := range []struct{ name, machine, route, toCluster, want string }{
 		{"LAN", "docker0=172.17.0.1 eth0=192.168.1.5", "192.168.1.5", "", "192.168.1.5"},
 		{"LAN on a bridge", "br-lan=192.168.1.5", "192.168.1.5", "", "192.168.1.5"},
-		{"only public", "eth0=8.8.4.4 docker0=172.17.0.1 br-0a1b=172.18.0.1 cube0=198.18.0.1",
+		{"only public", "eth0=8.8.4.4 docker0=172.17.0.1 br-0a1b=172.18.0.1 cube0=10.82.0.1",
 			"8.8.4.4", "", "8.8.4.4"},
 		{"the provider's own address", "eth0=8.8.4.4 eth0=10.10.0.5", "8.8.4.4", "", "8.8.4.4"},
 		{"public and private", "eth0=8.8.4.4 eth0=10.10.0.5 eth1=10.0.0.2", "8.8.4.4", "", "10.0.0.2"},

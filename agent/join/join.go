@@ -38,6 +38,8 @@ type Joiner struct {
 	LocalInvitation func(ctx context.Context, addr string, role api.Role) (*identity.Invitation, error)
 	// Chosen, if set, reports whether the user has named a server's address. Any node can forge the other addresses.
 	Chosen func(ctx context.Context, addr string) bool
+	// Networks, if set, lists the networks of this machine.
+	Networks func() model.MachineNetworks
 	// ShowCode is called with each new join code.
 	ShowCode func(code string)
 
@@ -117,6 +119,10 @@ func (j *Joiner) ask(ctx context.Context, servers []string, pin string, r model.
 	self := j.Credentials.Self()
 	r.Role, r.ID = self.Role, self.ID
 	r.Name = j.Name
+	isNew := r.Invitation != "" || r.Ticket != nil
+	if isNew && j.Networks != nil {
+		r.Networks = j.Networks().ForJoinRequest()
+	}
 	failure := errors.New("no known servers")
 	for i, addr := range servers {
 		r.Dialed = ""

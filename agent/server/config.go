@@ -41,6 +41,8 @@ type Config struct {
 
 	// MeasureHost is optional. It collects host facts for the doctor's checks.
 	MeasureHost func(context.Context, model.HostQuery) model.HostFacts
+	// Networks is optional. It lists the networks of this machine, which the cluster's range must avoid.
+	Networks func() model.MachineNetworks
 
 	Membership Membership
 
@@ -95,6 +97,9 @@ func (c *Config) complete() error {
 	c.ID = c.Credentials.Self().ID
 	if c.Name == "" {
 		c.Name = c.ID
+	}
+	if c.Networks == nil {
+		c.Networks = func() model.MachineNetworks { return nil }
 	}
 	if c.Logger == nil {
 		c.Logger = hclog.NewNullLogger()

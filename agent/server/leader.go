@@ -9,24 +9,21 @@ import (
 	"cube/agent/server/core/replica"
 	"cube/agent/server/workloads/periodic"
 	"cube/agent/server/workloads/retention"
+	"cube/api"
 	"cube/fsm"
 )
 
 // leader implements replica.Leader.
 type leader struct{ *Server }
 
-// Initialize creates the cluster's ID and keys if it is new, and starts a new epoch after a recovery.
+// Initialize creates the cluster's ID, keys and range if it is new, and starts a new epoch after a recovery.
 func (s leader) Initialize(ctx context.Context) error {
 	if err := s.Clock.ConfirmTime(ctx); err != nil {
 		return err
 	}
 	origin := replica.LoopOrigin("lead")
 	if s.Replica.Snapshot().ClusterID() == "" {
-		trust, err := s.Keyring.NewTrust(ctx)
-		if err == nil {
-			_, err = s.Replica.Apply(&fsm.InitCluster{ClusterID: newClusterID(), Trust: trust}, origin)
-		}
-		if err != nil {
+		if err := s.createCluster(ctx, origin); err != nil {
 			return fmt.Errorf("failed to initialize the cluster: %w", err)
 		}
 	}
@@ -44,6 +41,16 @@ func (s leader) Initialize(ctx context.Context) error {
 	}
 	s.Membership.RenewOwnCertificate()
 	return nil
+}
+
+func (s leader) createCluster(ctx context.Context, origin replica.Origin) error {
+	trust, err := s.Keyring.NewTrust(ctx)
+	if err != nil {
+		return err
+	}
+	network := api.NetworkSettings{Range: s.Membership.ChooseRange().String()}
+	_, err = s.Replica.Apply(&fsm.InitCluster{ClusterID: newClusterID(), Trust: trust, Network: network}, origin)
+	return err
 }
 
 // Lead lets each subsystem attach its state and its loops.

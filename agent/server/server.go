@@ -159,7 +159,7 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 	s.Secrets = secrets.New(s.Replica, s.Keyring, s.Audit, s.Access)
 	s.Membership = membership.New(s.Replica, s.Roster, c.Credentials, s.Peers, s.Keyring, s.Audit,
 		s.Dispatcher, s.Images, membership.Config{Listener: c.Listener, Stream: s.stream,
-			Gossip: c.Membership, Version: c.Version, Dev: c.Dev,
+			Gossip: c.Membership, Networks: c.Networks, Version: c.Version, Dev: c.Dev,
 			Generations: generation.OpenTable(c.DataDir, c.Dev || c.Faults.NoSync)}, c.Logger)
 	s.Snapshots = snapshots.New(s.Replica, s.Peers, s.Keyring, s.Audit, c.DataDir, c.Logger)
 	s.Notify = notify.NewService(s.Replica, s.Keyring, s.Audit, c.Dial)

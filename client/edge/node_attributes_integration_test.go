@@ -17,7 +17,7 @@ func TestIdleNodeReportsAnOverlappingNetwork(t *testing.T) {
 	netnstest.NewPeer(t, "vpn", "true")
 	s := &Supervisor{}
 	s.table.Network = &networkState{NodeNetwork: api.NodeNetwork{Address: api.Network{}.Nodes().Addr().Next()}}
-	for route, want := range map[string]bool{"128.0.0.0/1": false, "198.18.0.0/16": true} {
+	for route, want := range map[string]bool{"128.0.0.0/1": false, "10.82.0.0/16": true} {
 		netnstest.Sh(t, "ip route flush dev vpn; ip route add %s dev vpn", route)
 		n := &api.Node{Attributes: map[string]string{}}
 		s.Fingerprint(n)

@@ -51,7 +51,7 @@ func newNamesMachine(t *testing.T) *namesMachine {
 
 // addBridge creates the bridge of a block, and replaces m.container by one on that bridge.
 func (m *namesMachine) addBridge(index int) {
-	t, subnet := m.T, fmt.Sprint("198.18.", 4*index)
+	t, subnet := m.T, fmt.Sprint("10.82.", 4*index)
 	m.container = netnstest.NewPeer(t, fmt.Sprint("veth", index),
 		fmt.Sprintf("ip address add %s.2/22 dev eth0; ip route add default via %[1]s.1", subnet))
 	netnstest.Sh(t, `ip link add cube%d up type bridge mcast_snooping 0
@@ -230,7 +230,7 @@ func TestNamesWorkBesideOtherListeners(t *testing.T) {
 	c.run("api", "api")
 	m.reaches(c.lookup("udp", "api", mdns.TypeA), "api")
 	m.reaches(c.lookup("tcp", "api", mdns.TypeA), "api")
-	m.reaches("198.18.0.1", "the host")
+	m.reaches("10.82.0.1", "the host")
 }
 
 func TestNameKeepsItsAddress(t *testing.T) {
@@ -289,7 +289,7 @@ func TestNamesRecoverForClientsThatKeepTheirSocket(t *testing.T) {
 	c := newNamesMachine(t).newClient()
 	c.run("db", "db")
 	flow, flowErr := c.dial(c.container, "udp", c.address("db"), "80")
-	resolver, err := c.dial(c.container, "udp", "198.18.0.1", "53")
+	resolver, err := c.dial(c.container, "udp", "10.82.0.1", "53")
 	c.check(errors.Join(flowErr, err))
 	work := func() error {
 		_, err := c.ask(resolver, "db", mdns.TypeA, time.Second)
@@ -301,7 +301,7 @@ func TestNamesRecoverForClientsThatKeepTheirSocket(t *testing.T) {
 	c.start()
 	waittest.Eventually(t, "they reach the new ports", netnstest.Patience, work)
 
-	netnstest.Sh(t, "ip route delete local 198.18.0.1 dev lo; ip route flush 198.19.0.0/16")
+	netnstest.Sh(t, "ip route delete local 10.82.0.1 dev lo; ip route flush 10.83.0.0/16")
 	var firewall nftables.Conn
 	firewall.FlushRuleset()
 	c.check(firewall.Flush())
@@ -340,7 +340,7 @@ func TestNamesAreClosedToTheLAN(t *testing.T) {
 	netnstest.Sh(t, "ip address add 10.0.0.1/24 dev lan")
 	_, err := c.dial(neighbor, "tcp", "10.0.0.1", fmt.Sprint(c.lastPort))
 	c.check(err)
-	for _, address := range []string{"198.18.0.1:53", c.address("db") + ":80", c.names.dns.tcp.Addr().String(),
+	for _, address := range []string{"10.82.0.1:53", c.address("db") + ":80", c.names.dns.tcp.Addr().String(),
 		fmt.Sprint("10.0.0.1:", c.names.dns.ports.TCP)} {
 		if neighbor.Do(func() error {
 			_, err := net.DialTimeout("tcp", address, 300*time.Millisecond)
@@ -349,7 +349,7 @@ func TestNamesAreClosedToTheLAN(t *testing.T) {
 			t.Errorf("a neighbor can connect to %s", address)
 		}
 	}
-	conn, err := c.dial(neighbor, "udp", "198.18.0.1", "53")
+	conn, err := c.dial(neighbor, "udp", "10.82.0.1", "53")
 	c.check(err)
 	if _, err := c.ask(conn, "db", mdns.TypeA, 300*time.Millisecond); err == nil {
 		t.Error("a neighbor can resolve names")
@@ -365,10 +365,10 @@ func TestNamesGetIPv6AddressesWhenContainersDo(t *testing.T) {
 	if got := c.lookup("udp", "db", mdns.TypeAAAA); got != "NOERROR" {
 		t.Errorf("AAAA without IPv6: %s", got)
 	}
-	netnstest.Sh(t, "ip address add fd63:7562:6500::c612:1/118 dev cube0 nodad")
+	netnstest.Sh(t, "ip address add fd63:7562:6500::a52:1/118 dev cube0 nodad")
 	c.check(c.container.Do(exec.Command("sh", "-ec",
-		"ip address add fd63:7562:6500::c612:2/118 dev eth0 nodad; "+
-			"ip route add default via fd63:7562:6500::c612:1").Run))
+		"ip address add fd63:7562:6500::a52:2/118 dev eth0 nodad; "+
+			"ip route add default via fd63:7562:6500::a52:1").Run))
 	waittest.Eventually(t, "there is an AAAA record", netnstest.Patience, func() error {
 		_, err := netip.ParseAddr(c.lookup("udp", "db", mdns.TypeAAAA))
 		return err
@@ -390,7 +390,7 @@ func TestNamesWithTheSystemResolver(t *testing.T) {
 	for job, want := range map[string]string{
 		"shop": "db.shop", "blog": "db.blog", "wiki": "db", "team:shop": "db.team.ns", "other:shop": "",
 	} {
-		c.check(os.WriteFile(conf, fmt.Appendf(nil, "nameserver 198.18.0.1\nsearch %s\noptions %s timeout:30\n",
+		c.check(os.WriteFile(conf, fmt.Appendf(nil, "nameserver 10.82.0.1\nsearch %s\noptions %s timeout:30\n",
 			strings.Join(dns.SearchList(job)[:2], " "), strings.Join(dns.Options(), " ")), 0o644))
 		got := netnstest.Sh(t, "unshare -m sh -ec 'mount --bind %s /etc/resolv.conf; getent -s dns ahosts db || true'",
 			conf)

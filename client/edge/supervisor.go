@@ -92,6 +92,9 @@ func (s *Supervisor) Open(cfg Config) (err error) {
 	if err := s.adopt(); err != nil {
 		return err
 	}
+	if s.table.Network == nil {
+		s.table.Network = networkBeforeJoining()
+	}
 	if s.cfg.Ingress.Enabled {
 		if err := s.listenHTTP(); err != nil {
 			s.Close()

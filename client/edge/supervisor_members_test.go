@@ -17,7 +17,7 @@ func TestMembersGetAddressesInTurn(t *testing.T) {
 	s := &Supervisor{settled: map[driver.Key]time.Time{}}
 	add := func(id api.ID) (netip.Addr, error) {
 		m, err := s.addMember(driver.Member{Key: driver.Key{Allocation: id}, Container: true},
-			netip.MustParsePrefix("198.18.0.0/29"), []netip.Addr{netip.MustParseAddr("198.18.0.6")})
+			netip.MustParsePrefix("10.82.0.0/29"), []netip.Addr{netip.MustParseAddr("10.82.0.6")})
 		return m.Address, err
 	}
 	first, _ := add(1)

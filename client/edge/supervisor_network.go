@@ -61,6 +61,17 @@ func (n *networkState) lacksForwarding() bool {
 
 func (t *savedTable) network() *networkState { return cmp.Or(t.Network, &networkState{}) }
 
+// networkBeforeJoining returns a range for an edge that starts before its node knows the cluster's, or nil if the
+// default one is free. The routes of a range in use could cut the machine off from the servers.
+func networkBeforeJoining() *networkState {
+	networks, _ := vip.MachineNetworks() // Claiming the block reports the error.
+	free := networks.FreeRange()
+	if free.String() == api.DefaultNetworkRange {
+		return nil
+	}
+	return &networkState{NodeNetwork: api.NodeNetwork{Network: api.Network{Range: free}}}
+}
+
 // SetNetwork applies the cluster's settings. A new range restarts the process. SetNetwork does not block.
 func (s *Supervisor) SetNetwork(n api.NodeNetwork) {
 	s.change(func() {

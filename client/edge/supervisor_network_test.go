@@ -14,7 +14,7 @@ func TestNothingStartsInTheTunnelWithoutRules(t *testing.T) {
 	if bridge, err := s.Bridge(t.Context()); bridge != nil || err != nil {
 		t.Errorf("without a tunnel: %v, %v", bridge, err)
 	}
-	s.SetNetwork(api.NodeNetwork{Address: netip.MustParseAddr("198.18.128.1")})
+	s.SetNetwork(api.NodeNetwork{Address: netip.MustParseAddr("10.82.128.1")})
 	_, err := s.Bridge(t.Context())
 	if err == nil || !strings.HasPrefix(err.Error(), "rules rejected. Until then, no") {
 		t.Errorf("with a tunnel: %v", err)

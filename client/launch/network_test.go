@@ -9,7 +9,7 @@ import (
 )
 
 func TestInstanceNetwork(t *testing.T) {
-	node := &api.Node{Address: "45.0.0.1", Network: api.NodeNetwork{Address: netip.MustParseAddr("198.18.128.7")}}
+	node := &api.Node{Address: "45.0.0.1", Network: api.NodeNetwork{Address: netip.MustParseAddr("10.82.128.7")}}
 	task := &api.Task{Name: "db", Ports: []api.Port{{Label: "open", Public: new(true)}, {Label: "sql"}}}
 	var a instance.State
 	a.Job = "shop:web-run-1"
@@ -21,7 +21,7 @@ func TestInstanceNetwork(t *testing.T) {
 		t.Errorf("got the member %+v", m)
 	}
 	env := Environment(&a, task, node, "id")
-	if env["CUBE_ADDR_open"] != "45.0.0.1:80" || env["CUBE_ADDR_sql"] != "198.18.128.7:20000" {
+	if env["CUBE_ADDR_open"] != "45.0.0.1:80" || env["CUBE_ADDR_sql"] != "10.82.128.7:20000" {
 		t.Errorf("got the variables %v", env)
 	}
 }

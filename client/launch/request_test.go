@@ -34,10 +34,10 @@ func specWorld(change func(*api.Task)) (*instance.State, *api.Task, *api.Node) {
 
 func TestEnvironment(t *testing.T) {
 	a, task, n := specWorld(func(*api.Task) {})
-	a.SlotAddress = instance.NewAllocation(&model.Assignment{Address: "198.19.0.7"}).State().SlotAddress
+	a.SlotAddress = instance.NewAllocation(&model.Assignment{Address: "10.83.0.7"}).State().SlotAddress
 	task.StableAddress = true
 	want := map[string]string{
-		"CUBE_IP":       "198.19.0.7",
+		"CUBE_IP":       "10.83.0.7",
 		"CUBE_ALLOC_ID": "id7", "CUBE_ALLOC_NAME": "shop/web[3]", "CUBE_ALLOC_INDEX": "3", "CUBE_JOB_NAME": "shop",
 		"CUBE_NAMESPACE": "default",
 		"CUBE_TASK_NAME": "web",

@@ -11,7 +11,7 @@ import (
 	"cube/internal/protocol/rpc"
 )
 
-func private(n byte) netip.Addr { return netip.AddrFrom4([4]byte{198, 18, 128, n}) }
+func private(n byte) netip.Addr { return netip.AddrFrom4([4]byte{10, 82, 128, n}) }
 
 func public(n byte) netip.AddrPort {
 	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, n}), 5558)

@@ -61,7 +61,7 @@ func twoMachines(t *testing.T) (a, b *node) {
 func newNode(t *testing.T, machine *netnstest.Peer, number byte) *node {
 	n := &node{t: t, machine: machine, number: number, config: Config{Dir: filepath.Join(t.TempDir(), "tunnel"),
 		Executable: "/proc/self/exe", Changed: func() {}, Logger: hclog.Default()}}
-	n.config.Subnet = func() netip.Prefix { return netip.MustParsePrefix(fmt.Sprintf("198.18.%d.0/24", number)) }
+	n.config.Subnet = func() netip.Prefix { return netip.MustParsePrefix(fmt.Sprintf("10.82.%d.0/24", number)) }
 	n.newIdentity()
 	t.Cleanup(process{n.config.Dir}.kill)
 	return n
@@ -259,14 +259,14 @@ func TestAgentsShareAMachine(t *testing.T) {
 		return
 	}
 	a, b := twoMachines(t)
-	netnstest.Sh(t, "cd /proc/sys/net/ipv4; echo 1 >conf/all/rp_filter; ip addr add 198.18.3.1/24 dev lo")
+	netnstest.Sh(t, "cd /proc/sys/net/ipv4; echo 1 >conf/all/rp_filter; ip addr add 10.82.3.1/24 dev lo")
 	second, foreign, foreignPeer := newNode(t, nil, 3), newNode(t, nil, 4), newNode(t, b.machine, 5)
 	formCluster(a, b, second)
 	formCluster(foreign, foreignPeer)
 	for _, pair := range [][2]*node{{b, a}, {b, second}, {second, b}, {second, a}, {foreign, foreignPeer}} {
 		pair[0].connect(pair[1])()
 	}
-	if got := netnstest.Sh(t, "ip route get %s from 198.18.3.1", private(2)); !strings.Contains(got, "cube-wg1") {
+	if got := netnstest.Sh(t, "ip route get %s from 10.82.3.1", private(2)); !strings.Contains(got, "cube-wg1") {
 		t.Errorf("the second agent's containers respond through %s", got)
 	}
 
@@ -284,7 +284,7 @@ func TestAgentsShareAMachine(t *testing.T) {
 		n.Run(stopped, func() bool { return false })
 	}
 	if left := netnstest.Sh(t, "ip link; ip rule; ip route show table all"); strings.Contains(left, "cube-wg") ||
-		strings.Contains(left, "198.18.128") {
+		strings.Contains(left, "10.82.128") {
 		t.Errorf("left behind: %s", left)
 	}
 }

@@ -17,6 +17,8 @@ type JoinRequest struct {
 	Edge       bool   `json:",omitempty"` // requests the edge permission; see MemberKey.Edge
 	// Dialed is the IP address at which the sender has reached the server. It is only set if a user chose that address.
 	Dialed string `json:",omitempty"`
+	// Networks lets the leader refuse a new machine that can't use the cluster's range.
+	Networks MachineNetworks `json:",omitempty"`
 	// OnlySource asks for JoinAnswer.Source instead of a certificate.
 	OnlySource bool `json:",omitempty"`
 }

@@ -47,10 +47,10 @@ func TestForwarding(t *testing.T) {
 	if netnstest.Rerun(t) {
 		return
 	}
-	netnstest.Sh(t, "ip address add 198.18.0.1/32 dev lo")
-	upstream(t, "198.18.0.1") // simulates this server, which must not forward to itself
+	netnstest.Sh(t, "ip address add 10.82.0.1/32 dev lo")
+	upstream(t, "10.82.0.1") // simulates this server, which must not forward to itself
 	stop := upstream(t, "127.0.0.53")
-	s := serve(t, "nameserver 198.18.0.1\nnameserver 127.0.0.53")
+	s := serve(t, "nameserver 10.82.0.1\nnameserver 127.0.0.53")
 	await(t, "nas.", "NOERROR 127.0.0.53")
 	for i := range 5000 {
 		await(t, fmt.Sprint(i, ".example."), "NOERROR 127.0.0.53")
@@ -80,5 +80,5 @@ func TestSilentUpstream(t *testing.T) {
 	listen(t, "127.0.0.53:53")
 	serve(t, "nameserver 127.0.0.53")
 	await(t, "example.com.", "SERVFAIL")
-	await(t, "db.cube.internal.", "NOERROR 198.19.0.3")
+	await(t, "db.cube.internal.", "NOERROR 10.83.0.3")
 }

@@ -15,11 +15,11 @@ func TestRecords(t *testing.T) {
 		return
 	}
 	serve(t, "nameserver 127.0.0.53") // Nothing listens there, so all forwarded queries fail.
-	reverse6, _ := dns.ReverseAddr("fd63:7562:6500::198.19.0.2")
+	reverse6, _ := dns.ReverseAddr("fd63:7562:6500::10.83.0.2")
 	for _, c := range [][3]string{
-		{"A", "db.shop.cube.internal.", "NOERROR 198.19.0.2"},
-		{"A", "DB.Shop.CUBE.internal.", "NOERROR 198.19.0.2"},
-		{"A", "db.cube.internal.", "NOERROR 198.19.0.3"},
+		{"A", "db.shop.cube.internal.", "NOERROR 10.83.0.2"},
+		{"A", "DB.Shop.CUBE.internal.", "NOERROR 10.83.0.2"},
+		{"A", "db.cube.internal.", "NOERROR 10.83.0.3"},
 		{"AAAA", "db.cube.internal.", "NOERROR +SOA"},
 		{"MX", "db.cube.internal.", "NOERROR +SOA"},
 		{"A", "500.db.shop.cube.internal.", "NXDOMAIN +SOA"},
@@ -31,9 +31,9 @@ func TestRecords(t *testing.T) {
 		{"SRV", "_sql._tcp.db.shop.cube.internal.",
 			"NOERROR 0 1 5432 0.db.shop.cube.internal. 0 1 5432 2.db.shop.cube.internal."},
 		{"SRV", "_sql._udp.db.shop.cube.internal.", "NXDOMAIN +SOA"},
-		{"PTR", "2.0.19.198.in-addr.arpa.", "NOERROR db.shop.cube.internal."},
+		{"PTR", "2.0.83.10.in-addr.arpa.", "NOERROR db.shop.cube.internal."},
 		{"PTR", reverse6, "NOERROR db.shop.cube.internal."},
-		{"PTR", "9.0.19.198.in-addr.arpa.", "NXDOMAIN +SOA"},
+		{"PTR", "9.0.83.10.in-addr.arpa.", "NXDOMAIN +SOA"},
 		{"SOA", "cube.internal.", "NOERROR ns.cube.internal. hostmaster.cube.internal. 1 3600 600 86400 1"},
 		{"AXFR", "example.com.", "REFUSED"},
 		{"A", "notcube.internal.", "SERVFAIL"},

@@ -38,12 +38,12 @@ func newServer(t *testing.T, resolvConf string) *Server {
 		ResolvConf: filepath.Join(t.TempDir(), "resolv.conf")}
 	check(t, os.WriteFile(c.ResolvConf, []byte(resolvConf), 0o600))
 	c.Table.Apply(&rpc.RoutingUpdate{Services: []*model.Service{
-		{Name: "db", Version: 1, Address: netip.MustParseAddr("198.19.0.3")},
-		{Name: "198.19.0.9", Version: 1, Missing: true},
+		{Name: "db", Version: 1, Address: netip.MustParseAddr("10.83.0.3")},
+		{Name: "10.83.0.9", Version: 1, Missing: true},
 		{Name: "500.db.shop", Version: 1},
 		{Name: "gone", Version: 1, Missing: true},
 		{Name: "db.shop", Version: 1, Job: "shop", Task: "db", Ports: []api.ServicePort{{Label: "sql", At: 5432}},
-			Address: netip.MustParseAddr("198.19.0.2"),
+			Address: netip.MustParseAddr("10.83.0.2"),
 			Endpoints: []model.Endpoint{{Slot: 2}, {Slot: 1, State: model.EndpointUnhealthy}, {Slot: 0}, {Slot: 2},
 				{Slot: 500, Unnamed: true}}},
 	}})
@@ -149,13 +149,13 @@ func TestNameWithoutNamespaceIsTheCallersOwn(t *testing.T) {
 			Ports: []api.ServicePort{{Label: "sql", At: 5432}}, Endpoints: []model.Endpoint{{}}}
 	}
 	s.config.Table.Apply(&rpc.RoutingUpdate{Services: []*model.Service{
-		database("db.shop.staging.ns", "staging:shop", "198.19.0.4"),
-		database("db.shop.default.ns", "shop", "198.19.0.2"),
+		database("db.shop.staging.ns", "staging:shop", "10.83.0.4"),
+		database("db.shop.default.ns", "shop", "10.83.0.2"),
 		{Name: "db.staging.ns", Version: 1, Missing: true},
 	}})
 	for name, want := range map[string]string{
-		"db.shop":                      "NOERROR 198.19.0.4",
-		"db.shop.default.ns":           "NOERROR 198.19.0.2",
+		"db.shop":                      "NOERROR 10.83.0.4",
+		"db.shop.default.ns":           "NOERROR 10.83.0.2",
 		"db":                           "NXDOMAIN +SOA",
 		"_sql._tcp.db.shop":            "NOERROR 0 1 5432 0.db.shop.cube.internal.",
 		"_sql._tcp.db.shop.default.ns": "NOERROR 0 1 5432 0.db.shop.default.ns.cube.internal.",

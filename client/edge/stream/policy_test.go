@@ -28,7 +28,7 @@ func (d toDatabase) TCPDestination(*net.TCPConn) (netip.AddrPort, error) {
 }
 
 func (toDatabase) UDPDestination(_, _ netip.AddrPort) (netip.AddrPort, error) {
-	return netip.ParseAddrPort("198.19.0.1:5432")
+	return netip.ParseAddrPort("10.83.0.1:5432")
 }
 
 func TestAllowIsEnforced(t *testing.T) {

@@ -191,7 +191,7 @@ func TestLoadWinsOverLocality(t *testing.T) {
 
 func TestAddressOnlyLeadsToANameThatHasIt(t *testing.T) {
 	table := New(false)
-	first, second := netip.MustParseAddr("198.19.0.1"), netip.MustParseAddr("198.19.0.2")
+	first, second := netip.MustParseAddr("10.83.0.1"), netip.MustParseAddr("10.83.0.2")
 	set := func(name string, address netip.Addr, want string) {
 		t.Helper()
 		table.Apply(&rpc.RoutingUpdate{Services: []*model.Service{{Name: name, Version: 1, Address: address}}})
@@ -202,7 +202,7 @@ func TestAddressOnlyLeadsToANameThatHasIt(t *testing.T) {
 	set("shop", first, "shop")
 	set("db.shop", first, "shop")
 	set("shop", second, "db.shop")
-	set("db.shop", netip.Addr{}, "198.19.0.1")
+	set("db.shop", netip.Addr{}, "10.83.0.1")
 	restarted := New(false)
 	restarted.Apply(table.Contents())
 	if got := restarted.Name(second); got != "shop" {

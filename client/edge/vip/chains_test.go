@@ -32,23 +32,23 @@ type node struct {
 
 // newNode publishes the ports on the given address.
 func newNode(t *testing.T, address string, r Redirect) *node {
-	n := &node{T: t, block: NewBlock(netip.MustParsePrefix("198.18.0.0/22"), api.Network{})}
+	n := &node{T: t, block: NewBlock(netip.MustParsePrefix("10.82.0.0/22"), api.Network{})}
 	hosts := []netip.Addr{netip.MustParseAddr(address)}
 	n.members = []driver.Member{
-		{Container: true, Address: netip.MustParseAddr("198.18.0.2")},
-		{Container: true, Address: netip.MustParseAddr("198.18.0.3"), Metadata: true, Hosts: hosts,
+		{Container: true, Address: netip.MustParseAddr("10.82.0.2")},
+		{Container: true, Address: netip.MustParseAddr("10.82.0.3"), Metadata: true, Hosts: hosts,
 			Ports: []driver.HostPort{{Number: 20001}}},
 		{Hosts: hosts, Ports: []driver.HostPort{{Number: 20002}, {Number: 20003, Public: true}}},
 	}
 	netnstest.Sh(t, `ip link add cube0 up address 02:00:00:00:00:01 type bridge mcast_snooping 0
 		echo 0 | tee /proc/sys/net/bridge/bridge-nf-call-ip*tables
-		ip address add 198.18.0.1/22 dev cube0; ip address add fd63:7562:6500::198.18.0.1/118 dev cube0 nodad
+		ip address add 10.82.0.1/22 dev cube0; ip address add fd63:7562:6500::10.82.0.1/118 dev cube0 nodad
 		echo 1 >/proc/sys/net/ipv4/ip_forward; ip address add fd00:ec2::254 dev lo`)
 	container := func(link string, m driver.Member) *netnstest.Peer {
 		defer netnstest.Sh(t, "ip link set %s master cube0", link)
 		return netnstest.NewPeer(t, link, fmt.Sprintf(`ip link set eth0 address %s; ip address add %s/22 dev eth0
-			ip address add %s/118 dev eth0 nodad; ip route add default via 198.18.0.1
-			ip route add default via fd63:7562:6500::198.18.0.1`, m.MAC(), m.Address, IPv6(m.Address)))
+			ip address add %s/118 dev eth0 nodad; ip route add default via 10.82.0.1
+			ip route add default via fd63:7562:6500::10.82.0.1`, m.MAC(), m.Address, IPv6(m.Address)))
 	}
 	peer := func(link, network string) *netnstest.Peer {
 		defer netnstest.Sh(t, "ip address add %s.1/24 dev %s", network, link)
@@ -58,11 +58,11 @@ func newNode(t *testing.T, address string, r Redirect) *node {
 	n.web = container("veth0", n.members[0])
 	n.db = container("veth1", n.members[1])
 	n.lan = peer("lan", "10.0.0")
-	n.tunnel = peer("cube-wg0", "198.18.128")
+	n.tunnel = peer("cube-wg0", "10.82.128")
 	n.stranger = peer("docker0", "172.17.0")
 	n.sh(n.lan, "ip address add 169.254.169.254 dev lo; ip address add 45.0.0.1 dev lo")
 	n.sh(nil, "ip route add default via 10.0.0.2")
-	n.sh(nil, "iptables -t nat -A POSTROUTING -s 198.18.0.0/22 ! -o cube0 -j MASQUERADE") // as Docker does
+	n.sh(nil, "iptables -t nat -A POSTROUTING -s 10.82.0.0/22 ! -o cube0 -j MASQUERADE") // as Docker does
 	for _, p := range []*netnstest.Peer{nil, n.db, n.lan, n.tunnel, n.stranger} {
 		for _, port := range []string{":80", ":20001", ":20002", ":20003"} {
 			check(t, p.Do(func() error {
@@ -74,7 +74,7 @@ func newNode(t *testing.T, address string, r Redirect) *node {
 			}))
 		}
 	}
-	waittest.Eventually(t, "the bridge is active", netnstest.Patience, func() error { return dial(n.web, "198.18.0.3:80", time.Second) })
+	waittest.Eventually(t, "the bridge is active", netnstest.Patience, func() error { return dial(n.web, "10.82.0.3:80", time.Second) })
 	check(t, n.block.AddRoutes())
 	check(t, n.block.FilterBridge())
 	check(t, n.block.Install(r, nil))
@@ -120,11 +120,11 @@ func TestContainersAreRefusedWithARecord(t *testing.T) {
 	if netnstest.Rerun(t) {
 		return
 	}
-	n := newNode(t, "198.18.128.1", someRedirect())
-	n.expect(nil, n.web, "45.0.0.1:80", "10.0.0.2:20002", "10.0.0.1:80", "198.18.0.1:80", "10.0.0.1:20003")
-	n.expect(nil, n.db, "169.254.169.254:80", "[fd00:ec2::254]:80", "198.18.128.1:20001")
-	forbidden := []string{"198.18.0.3:80", "[fd63:7562:6500::c612:3]:80", "198.18.4.2:80", "172.17.0.2:80",
-		"198.18.128.1:20001", "198.18.128.2:80", "10.0.0.1:20002", "169.254.169.254:80", "[fd00:ec2::254]:80"}
+	n := newNode(t, "10.82.128.1", someRedirect())
+	n.expect(nil, n.web, "45.0.0.1:80", "10.0.0.2:20002", "10.0.0.1:80", "10.82.0.1:80", "10.0.0.1:20003")
+	n.expect(nil, n.db, "169.254.169.254:80", "[fd00:ec2::254]:80", "10.82.128.1:20001")
+	forbidden := []string{"10.82.0.3:80", "[fd63:7562:6500::a52:3]:80", "10.82.4.2:80", "172.17.0.2:80",
+		"10.82.128.1:20001", "10.82.128.2:80", "10.0.0.1:20002", "169.254.169.254:80", "[fd00:ec2::254]:80"}
 	n.expect(syscall.ECONNREFUSED, n.web, forbidden...)
 	refusals, err := n.block.TakeRefusals()
 	check(t, err)
@@ -140,7 +140,7 @@ func TestContainersAreRefusedWithARecord(t *testing.T) {
 	}
 
 	n.sh(n.db, "ip link set eth0 down")
-	n.sh(n.web, "ip address flush eth0; ip address add 198.18.0.3/22 dev eth0; ip route add default via 198.18.0.1")
+	n.sh(n.web, "ip address flush eth0; ip address add 10.82.0.3/22 dev eth0; ip route add default via 10.82.0.1")
 	n.expectSilence(n.web, "169.254.169.254:80")
 }
 
@@ -148,14 +148,14 @@ func TestOnlyTheTunnelReachesPrivatePorts(t *testing.T) {
 	if netnstest.Rerun(t) {
 		return
 	}
-	n := newNode(t, "198.18.128.1", someRedirect())
+	n := newNode(t, "10.82.128.1", someRedirect())
 	for _, insider := range []*netnstest.Peer{nil, n.tunnel} {
-		n.expect(nil, insider, "198.18.128.1:20001", "198.18.128.1:20002", "198.18.128.1:20003")
+		n.expect(nil, insider, "10.82.128.1:20001", "10.82.128.1:20002", "10.82.128.1:20003")
 	}
-	n.expectSilence(n.tunnel, "198.18.0.3:80", "169.254.169.254:80")
+	n.expectSilence(n.tunnel, "10.82.0.3:80", "169.254.169.254:80")
 	for _, outsider := range []*netnstest.Peer{n.lan, n.stranger} {
 		n.expect(nil, outsider, "10.0.0.1:80", "10.0.0.1:20001", "10.0.0.1:20003")
-		n.expectSilence(outsider, "198.18.128.1:20001", "198.18.128.2:80", "198.18.0.3:80", "10.0.0.1:20002")
+		n.expectSilence(outsider, "10.82.128.1:20001", "10.82.128.2:80", "10.82.0.3:80", "10.0.0.1:20002")
 	}
 	check(t, n.block.SetMembers(someRedirect(), nil))
 	n.expect(nil, n.lan, "10.0.0.1:20002")
@@ -174,7 +174,7 @@ func TestWithoutATunnelOnlyTheLANReachesPrivatePorts(t *testing.T) {
 	n.expectSilence(n.stranger, private...)
 
 	r.LAN = netip.MustParseAddr("10.0.0.2")
-	other := NewBlock(netip.MustParsePrefix("198.18.4.0/22"), api.Network{})
+	other := NewBlock(netip.MustParsePrefix("10.82.4.0/22"), api.Network{})
 	check(t, n.lan.Do(func() error { return other.Install(r, n.members) }))
 	n.expect(nil, nil, "10.0.0.2:20002")
 	n.expect(nil, n.web, "10.0.0.2:80")
@@ -188,7 +188,7 @@ func TestHostFirewallOnlyOpensForAdmittedPackets(t *testing.T) {
 	if netnstest.Rerun(t) {
 		return
 	}
-	n := newNode(t, "198.18.128.1", Redirect{DNS: Ports{80, 80}, Proxy: Ports{80, 80}})
+	n := newNode(t, "10.82.128.1", Redirect{DNS: Ports{80, 80}, Proxy: Ports{80, 80}})
 	n.sh(nil, "iptables -P INPUT DROP")
 	var conn nftables.Conn
 	input := conn.AddChain(&nftables.Chain{Name: "input", Type: nftables.ChainTypeFilter,
@@ -203,10 +203,10 @@ func TestHostFirewallOnlyOpensForAdmittedPackets(t *testing.T) {
 	if count := netnstest.Sh(t, "iptables -S INPUT | grep -c cube"); count != "1\n" || len(rules) != 1 {
 		t.Errorf("got %q and %d rules (%v), want one each", count, len(rules), err)
 	}
-	n.expect(nil, n.web, "198.18.0.1:53", "198.19.0.7:5432")
-	n.expect(nil, n.tunnel, "198.18.128.1:20002")
-	n.expectSilence(n.web, "198.18.0.1:80")
-	n.expectSilence(n.tunnel, "198.18.128.1:80")
+	n.expect(nil, n.web, "10.82.0.1:53", "10.83.0.7:5432")
+	n.expect(nil, n.tunnel, "10.82.128.1:20002")
+	n.expectSilence(n.web, "10.82.0.1:80")
+	n.expectSilence(n.tunnel, "10.82.128.1:80")
 }
 
 func (n *node) listenUDP(in *netnstest.Peer, port int) (conn *net.UDPConn) {
@@ -232,7 +232,7 @@ func TestBroadcastsOnlyReachPublicPorts(t *testing.T) {
 	if netnstest.Rerun(t) {
 		return
 	}
-	n := newNode(t, "198.18.128.1", someRedirect())
+	n := newNode(t, "10.82.128.1", someRedirect())
 	n.members[2].Ports = []driver.HostPort{{Number: 7, UDP: true}, {Number: 9, UDP: true, Public: true}}
 	check(t, n.block.SetMembers(someRedirect(), n.members))
 	private, public := n.listenUDP(nil, 7), n.listenUDP(nil, 9)
@@ -252,7 +252,7 @@ func TestContainersCannotSendFromPortsOfTheMachine(t *testing.T) {
 	if netnstest.Rerun(t) {
 		return
 	}
-	n := newNode(t, "198.18.128.1", someRedirect())
+	n := newNode(t, "10.82.128.1", someRedirect())
 	n.sh(nil, "iptables -t nat -I POSTROUTING -p udp --sport 4000 -j MASQUERADE --to-ports 5558") // as by chance
 	peer := n.listenUDP(n.lan, 5558)
 	if source := n.send(n.listenUDP(n.web, 4000), peer, "10.0.0.2:5558", 200*time.Millisecond); source.IsValid() {
@@ -274,28 +274,28 @@ func TestAReloadOpensNothing(t *testing.T) {
 	if netnstest.Rerun(t) {
 		return
 	}
-	n := newNode(t, "198.18.128.1", someRedirect())
-	n.members = append(n.members, driver.Member{Sandbox: true, Address: netip.MustParseAddr("198.18.0.9"),
+	n := newNode(t, "10.82.128.1", someRedirect())
+	n.members = append(n.members, driver.Member{Sandbox: true, Address: netip.MustParseAddr("10.82.0.9"),
 		Hosts: n.members[1].Hosts, Ports: []driver.HostPort{{Number: 1, To: 2}, {Number: 3, To: 4, Public: true}}})
 	check(t, n.block.SetMembers(someRedirect(), n.members))
 	saved := t.TempDir() + "/rules"
 	netnstest.Sh(t, "(echo flush ruleset; nft list ruleset) >%s; nft flush ruleset", saved)
 	n.expectSilence(n.lan, "10.0.0.1:20002")
-	n.expect(syscall.ECONNREFUSED, n.web, "198.18.0.3:80")
+	n.expect(syscall.ECONNREFUSED, n.web, "10.82.0.3:80")
 
 	n.block.createdAt = time.Now().Add(-renewInterval)
 	check(t, n.block.Renew(someRedirect(), n.members))
 	netnstest.Sh(t, "nft -f %s", saved)
 	n.block.Close()
 	n.expectSilence(n.lan, "10.0.0.1:20002")
-	n.expect(nil, n.tunnel, "198.18.128.1:20002")
+	n.expect(nil, n.tunnel, "10.82.128.1:20002")
 }
 
 func TestAConnectionThroughAGapEnds(t *testing.T) {
 	if netnstest.Rerun(t) {
 		return
 	}
-	n := newNode(t, "198.18.128.1", someRedirect())
+	n := newNode(t, "10.82.128.1", someRedirect())
 	n.block.Close() // as on a kernel that can't protect a table
 	n.members[2].Ports = []driver.HostPort{{Number: 7}, {Number: 7, UDP: true}}
 	server, err := net.Listen("tcp", ":7")
@@ -337,7 +337,7 @@ func TestForwardingForSandboxesMakesNoRouter(t *testing.T) {
 		return
 	}
 	r := someRedirect()
-	n := newNode(t, "198.18.128.1", r)
+	n := newNode(t, "10.82.128.1", r)
 	n.expect(nil, n.stranger, "10.0.0.2:80")
 	n.sh(nil, "echo 0 >/proc/sys/net/ipv4/ip_forward")
 	var err error
@@ -355,7 +355,7 @@ func TestConnectionsFitTheirRoute(t *testing.T) {
 	if netnstest.Rerun(t) {
 		return
 	}
-	n := newNode(t, "198.18.128.1", someRedirect())
+	n := newNode(t, "10.82.128.1", someRedirect())
 	n.sh(nil, "ip link set lan mtu 1100")
 	check(t, n.web.Do(func() error {
 		conn, err := net.Dial("tcp", "45.0.0.1:80")

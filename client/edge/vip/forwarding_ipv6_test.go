@@ -43,7 +43,7 @@ func (n *node) advertise() {
 
 // newNodeThatGainsIPv6 starts from containers for which the engine has set up no IPv6.
 func newNodeThatGainsIPv6(t *testing.T, r Redirect) *node {
-	n := newNode(t, "198.18.128.1", r)
+	n := newNode(t, "10.82.128.1", r)
 	n.sh(nil, `ip -6 address flush cube0; ip link add mine up type bridge mcast_snooping 0
 		ip link set docker0 master mine; ip address add fd01::1/64 dev lan nodad
 		ip address add fd02::1/64 dev mine nodad`)
@@ -78,7 +78,7 @@ func TestIPv6IsOnlyAWayOut(t *testing.T) {
 		return
 	}
 	n := newNodeThatGainsIPv6(t, someRedirect())
-	const db = "[fd63:7562:6500::c612:3]:80"
+	const db = "[fd63:7562:6500::a52:3]:80"
 	n.expect(nil, n.web, "[2a45::1]:80", "[fd01::1]:20003")
 	n.expect(nil, n.db, "[fd00:ec2::254]:80", "[::1]:80")
 	n.expect(nil, nil, db)
@@ -130,7 +130,7 @@ func TestWithoutATunnelTheLANReachesPrivatePortsOverIPv6(t *testing.T) {
 	r.LAN = netip.MustParseAddr("fd01::1")
 	n := newNodeThatGainsIPv6(t, r)
 	r.LAN = netip.MustParseAddr("fd01::2")
-	other := NewBlock(netip.MustParsePrefix("198.18.4.0/22"), api.Network{})
+	other := NewBlock(netip.MustParsePrefix("10.82.4.0/22"), api.Network{})
 	check(t, n.lan.Do(func() error { return other.Install(r, n.members) }))
 	n.block.Close()
 	netnstest.Sh(t, "(echo flush ruleset; nft list ruleset) >%s/rules; nft -f %[1]s/rules", t.TempDir())

@@ -4,12 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"math/bits"
 	"net"
 	"net/netip"
-	"os"
 	"slices"
-	"strings"
 
 	"cube/api"
 
@@ -79,34 +76,6 @@ func ipNet(p netip.Prefix) *net.IPNet {
 func except(err error, harmless ...error) error {
 	if slices.ContainsFunc(harmless, func(e error) bool { return errors.Is(err, e) }) {
 		return nil
-	}
-	return err
-}
-
-// CheckUnused returns an error if the machine reaches another network within the range. A wider route through a gateway
-// doesn't count, since it says nothing about the addresses in use.
-func CheckUnused(within netip.Prefix) error {
-	table, err := os.ReadFile("/proc/thread-self/net/route")
-	for line := range strings.Lines(string(table)) {
-		var device, skipped string
-		var destination, gateway, mask uint32
-		_, err := fmt.Sscanf(line, "%s %x %x %s %s %s %s %x", &device, &destination, &gateway, &skipped, &skipped,
-			&skipped, &skipped, &mask)
-		if err != nil {
-			continue
-		}
-		if device == "lo" || device == "*" || strings.HasPrefix(device, interfacePrefix) {
-			continue
-		}
-		first := netip.AddrFrom4([4]byte(native(destination)))
-		to := netip.PrefixFrom(first, bits.OnesCount32(mask))
-		if !to.Overlaps(within) {
-			continue
-		}
-		directlyConnected := gateway == 0 && to.Bits() >= 8
-		if to.Bits() >= within.Bits() || directlyConnected {
-			return fmt.Errorf("the cluster's range %s overlaps the route to %s on %s. Choose another in the network block, with 'cube settings apply'", within, to, device)
-		}
 	}
 	return err
 }

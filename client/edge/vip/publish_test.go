@@ -18,7 +18,7 @@ import (
 
 // addSandbox connects a sandbox, and returns its socket on UDP port 53.
 func (n *node) addSandbox(ports ...driver.HostPort) (namespace *os.File, socket *net.UDPConn) {
-	m := driver.Member{Sandbox: true, Address: netip.MustParseAddr("198.18.0.9"), Ports: ports}
+	m := driver.Member{Sandbox: true, Address: netip.MustParseAddr("10.82.0.9"), Ports: ports}
 	namespace, err := netns.New()
 	check(n.T, err)
 	n.Cleanup(func() { namespace.Close() })
@@ -38,18 +38,18 @@ func TestASandboxOnlyGetsItsOwnDatagrams(t *testing.T) {
 		return
 	}
 	const brief = 300 * time.Millisecond
-	n := newNode(t, "198.18.128.1", someRedirect())
+	n := newNode(t, "10.82.128.1", someRedirect())
 	_, first := n.addSandbox(driver.HostPort{Number: 53, To: 53, UDP: true, Public: true})
 	visitor := n.listenUDP(n.stranger, 0)
 	if source := n.send(visitor, first, "10.0.0.1:53", 10*time.Second); source.Addr().String() != "172.17.0.2" {
 		t.Errorf("a visitor's datagram arrived from %s", source)
 	}
-	if n.send(n.listenUDP(n.web, 0), first, "198.18.0.1:53", brief).IsValid() {
+	if n.send(n.listenUDP(n.web, 0), first, "10.82.0.1:53", brief).IsValid() {
 		t.Error("the sandbox gets the queries for the node's DNS server")
 	}
 
 	n.sh(nil, "ip link delete cubev0-0009; ip link delete cube0")
-	n.sh(n.lan, "ip address add 198.18.0.9 dev lo")
+	n.sh(n.lan, "ip address add 10.82.0.9 dev lo")
 	if n.send(visitor, n.listenUDP(n.lan, 53), "10.0.0.1:53", brief).IsValid() {
 		t.Error("a datagram for an ended sandbox has left the machine")
 	}
@@ -63,7 +63,7 @@ func TestASandboxRespectsOtherNetworksAndFirewalls(t *testing.T) {
 	if netnstest.Rerun(t) {
 		return
 	}
-	n := newNode(t, "198.18.128.1", someRedirect())
+	n := newNode(t, "10.82.128.1", someRedirect())
 	n.sh(nil, `ip link add mine up type bridge; ip address flush docker0; ip link set docker0 master mine
 		ip address add 172.17.0.1/24 dev mine
 		nft 'add table inet my; add chain inet my fw { type filter hook forward priority 0; }

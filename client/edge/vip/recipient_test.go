@@ -25,7 +25,7 @@ func TestOldEntriesFailWithoutATunnel(t *testing.T) {
 	r.LAN = netip.MustParseAddr("10.0.0.1")
 	n := newNode(t, "10.0.0.1", r)
 	r.LAN = netip.MustParseAddr("10.0.0.2")
-	other := NewBlock(netip.MustParsePrefix("198.18.4.0/22"), api.Network{})
+	other := NewBlock(netip.MustParsePrefix("10.82.4.0/22"), api.Network{})
 	check(t, n.lan.Do(func() error {
 		return other.Install(r, []driver.Member{{Key: driver.Key{Allocation: owner}, Hosts: []netip.Addr{r.LAN},
 			Ports: []driver.HostPort{{Number: 20002}}}})

@@ -43,7 +43,7 @@ func TestConcurrentClaimsGetDifferentBlocks(t *testing.T) {
 	var wg sync.WaitGroup
 	var taken sync.Map
 	for range 16 {
-		c := newClient(t, registry, "198.18.0.0/16")
+		c := newClient(t, registry, "10.82.0.0/16")
 		wg.Go(func() {
 			if b, err := Claim(c); err != nil {
 				t.Error(err)
@@ -53,7 +53,7 @@ func TestConcurrentClaimsGetDifferentBlocks(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	_, err := Claim(newClient(t, registry, "198.18.0.0/16"))
+	_, err := Claim(newClient(t, registry, "10.82.0.0/16"))
 	if err == nil || !strings.Contains(err.Error(), "no room") {
 		t.Errorf("claim in a full range: %v", err)
 	}
@@ -67,20 +67,20 @@ func TestBlockIsKeptUntilItsOwnerIsGone(t *testing.T) {
 	a, b := newClient(t, registry, api.DefaultNetworkRange), newClient(t, registry, api.DefaultNetworkRange)
 	_, err := Claim(a) // This installs nothing in the kernel, which simulates a reboot.
 	check(t, err)
-	install(t, b, "198.18.4.1")
-	first := install(t, a, "198.18.0.1")
+	install(t, b, "10.82.4.1")
+	first := install(t, a, "10.82.0.1")
 
 	check(t, os.RemoveAll(a.Dir))
-	install(t, b, "198.18.4.1")
+	install(t, b, "10.82.4.1")
 	if first.Installed(someRedirect(), nil) {
 		t.Error("the table of a deleted client is still there")
 	}
 
 	check(t, os.Rename(b.Dir, b.Dir+"-moved"))
 	b.Dir += "-moved"
-	install(t, b, "198.18.4.1")
+	install(t, b, "10.82.4.1")
 	c := newClient(t, registry, api.DefaultNetworkRange)
-	install(t, c, "198.18.0.1")
+	install(t, c, "10.82.0.1")
 
 	c.Network.Range = netip.MustParsePrefix("100.100.0.0/16")
 	install(t, c, "100.100.0.1")
@@ -89,7 +89,7 @@ func TestBlockIsKeptUntilItsOwnerIsGone(t *testing.T) {
 	check(t, Release(c))
 	tables, err := installedBlocks()
 	check(t, err)
-	left := netnstest.Sh(t, "ls %s; (ip route show table all; ip address) | grep -E '198.18|100.100|fd63' || true",
+	left := netnstest.Sh(t, "ls %s; (ip route show table all; ip address) | grep -E '10.82|100.100|fd63' || true",
 		registry)
 	if len(tables) > 0 || left != "" {
 		t.Errorf("left behind: %v %s", tables, left)
@@ -100,12 +100,12 @@ func TestClaimRefusesTheMachinesNetworks(t *testing.T) {
 	if netnstest.Rerun(t) {
 		return
 	}
-	netnstest.Sh(t, "ip link add vpn up type bridge; ip address add 198.18.0.1/16 dev vpn")
+	netnstest.Sh(t, "ip link add vpn up type bridge; ip address add 10.82.0.1/16 dev vpn")
 	_, err := Claim(newClient(t, t.TempDir(), api.DefaultNetworkRange))
 	if err == nil || !strings.Contains(err.Error(), "cube settings apply") {
 		t.Errorf("claim in a range that is in use: %v", err)
 	}
-	netnstest.Sh(t, "ip route add 10.0.0.0/8 via 198.18.0.2")
+	netnstest.Sh(t, "ip route add 10.0.0.0/8 via 10.82.0.2")
 	install(t, newClient(t, t.TempDir(), "10.200.0.0/15"), "10.200.0.1")
 }
 
@@ -113,7 +113,7 @@ func TestInstalledNoticesOutdatedPorts(t *testing.T) {
 	if netnstest.Rerun(t) {
 		return
 	}
-	b := install(t, newClient(t, t.TempDir(), api.DefaultNetworkRange), "198.18.0.1")
+	b := install(t, newClient(t, t.TempDir(), api.DefaultNetworkRange), "10.82.0.1")
 	r := someRedirect()
 	if !b.Installed(r, nil) {
 		t.Error("the rules are not recognized")
@@ -136,7 +136,7 @@ func TestInstalledOnlyListsTheRulesAfterAChange(t *testing.T) {
 	if netnstest.Rerun(t) {
 		return
 	}
-	b := install(t, newClient(t, t.TempDir(), api.DefaultNetworkRange), "198.18.0.1")
+	b := install(t, newClient(t, t.TempDir(), api.DefaultNetworkRange), "10.82.0.1")
 	listing := testing.AllocsPerRun(5, func() { listRules(b.table().Name) })
 	if got := testing.AllocsPerRun(5, func() { b.Installed(someRedirect(), nil) }); got > listing/4 {
 		t.Errorf("a check takes %g allocations, and a listing %g", got, listing)

@@ -130,7 +130,10 @@ func (c *Cluster) agent(dir, name, ip string) *Agent {
 		DataDir: filepath.Join(dir, name), Network: host{Host: c.Net.Host(ip)}, NoSync: true,
 		HardwareID: "first at " + ip,
 		// The real machine's disk and memory must not become problems of the simulated ones.
-		MeasureHost: func(context.Context, model.HostQuery) model.HostFacts { return model.HostFacts{BootID: name} },
+		MeasureHost: func(context.Context, model.HostQuery) model.HostFacts {
+			return model.HostFacts{BootID: name}
+		},
+		MachineNetworks: func() model.MachineNetworks { return nil },
 	}
 	return a
 }

@@ -14,7 +14,7 @@ func (a *Agent) Configure(settings api.Settings) {
 	s := a.current.Load().Server()
 	key, err := s.Keyring.ClusterKey()
 	if err == nil {
-		err = settings.Complete(&api.Settings{})
+		err = settings.Complete(&api.Settings{Network: s.Replica.Snapshot().Settings().Network})
 	}
 	if err == nil {
 		command := &fsm.SetSettings{Settings: *keyring.SealSettings(key, &settings)}

@@ -72,7 +72,9 @@ func TestSettingsChangeAsAWhole(t *testing.T) {
 		good := a.backupBlock() + notifyBlock("ops", webhookURL("ops"))
 		a.chat.setFault("ops", respondWith(http.StatusNotFound))
 		a.applies(1, good, `notify "ops": a test message failed: HTTP 404`, "Nothing was changed")
-		a.types(0, "settings show", "have their defaults")
+		if shown := a.types(0, "settings show"); strings.Contains(shown, "backup") {
+			t.Errorf("a refused file has changed the settings:\n%s", shown)
+		}
 		a.chat.setFault("ops", nil)
 		a.applies(1, good+`backup { to = "/no/such/disk" }`, "the directory does not exist")
 		a.types(0, "settings apply -plan "+a.save("cluster.hcl", good), `+ notify "ops"`, `url: "<sensitive>"`)

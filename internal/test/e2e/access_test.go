@@ -215,7 +215,7 @@ func (m *accessMatrix) deployTargets(version string) {
 			continue
 		}
 		hidden := m.runTask("default", fmt.Sprint("hidden", i), kind, `"-echo-on", ":7"`, "")
-		address := m.nodeOf(hidden).sh(m.t, "nsenter -n -t %s ip -4 -br address show eth0 | grep -o '198[0-9.]*'",
+		address := m.nodeOf(hidden).sh(m.t, "nsenter -n -t %s ip -4 -br address show eth0 | grep -o '10[.]82[0-9.]*'",
 			m.programOf(hidden).pid)
 		m.doors = append(m.doors, door{toUndeclared, address + ":7", hidden.NodeName})
 	}

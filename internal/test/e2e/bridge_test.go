@@ -32,9 +32,9 @@ func TestBridgeFollowsTheEngineAndTheRange(t *testing.T) {
 		}
 		a.says("task stop web", " stopped")
 	}
-	runsBehind("198.18.0.1")
+	runsBehind("10.82.0.1")
 	awaitText(t, "the pruned networks", "cube0", func() string { return m.sh(t, "docker network prune -f") })
-	runsBehind("198.18.0.1")
+	runsBehind("10.82.0.1")
 	a.says("settings apply "+write(t, "cluster.hcl", `network { range = "10.200.0.0/15" }`), "Applied")
 	runsBehind("10.200.0.1")
 	m.awaitEdges(t, 1, 1)

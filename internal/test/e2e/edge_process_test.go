@@ -231,7 +231,7 @@ func TestEdgeProcessBehindFirewall(t *testing.T) {
 
 	m.sh(t, "iptables -I INPUT -i cube0 -m conntrack --ctstate NEW -j DROP") // comes before Cube's rule
 	a.end(t, syscall.SIGTERM)                                                // A new agent checks at once.
-	const allow = "iptables -I INPUT -i cube0 -d 198.18.0.1 -j ACCEPT"
+	const allow = "iptables -I INPUT -i cube0 -d 10.82.0.1 -j ACCEPT"
 	a.boot().says("task explain web", allow)
 	m.sh(t, allow)
 	a.serves("127.0.0.1:80", byName, helloFromWeb)

@@ -226,10 +226,10 @@ func (m *machine) operate() {
 
 	const get = `cube task exec web -- /hello -listen none -exit-after 0s -get `
 	m.expect(get+`http://web:8080`, "hello from")
-	m.run(`nft delete table inet cube-198.18.0.0`)
-	m.await(`nft list table inet cube-198.18.0.0`, "chain")
+	m.run(`nft delete table inet cube-10.82.0.0`)
+	m.await(`nft list table inet cube-10.82.0.0`, "chain")
 	m.expect(get+`http://web:8080`, "hello from")
-	m.expect(get+`http://198.18.128.9 2>&1 || true`, "connection refused")
+	m.expect(get+`http://10.82.128.9 2>&1 || true`, "connection refused")
 
 	m.run(`/shared/hello -get 'http://127.0.0.1:8000/exit?code=3' -listen none -exit-after 0s`)
 	m.await(`cube task status web`, `exit code 3`)

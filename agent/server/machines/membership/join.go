@@ -171,6 +171,9 @@ func (s *Service) acceptInvited(a *model.Applicant) error {
 
 // acceptMember completes the command with the applicant, and commits it.
 func (s *Service) acceptMember(a *model.Applicant, edge bool, c fsm.AcceptMember, o replica.Origin) error {
+	if err := s.checkNetworks(a); err != nil {
+		return err
+	}
 	clusterKey, err := s.keyring.ClusterKey()
 	if err != nil {
 		return err

@@ -18,6 +18,7 @@ import (
 	"cube/agent/server/core/replica"
 	"cube/agent/server/images"
 	"cube/api"
+	"cube/internal/model"
 	"cube/internal/protocol/generation"
 	"cube/internal/protocol/identity"
 )
@@ -27,6 +28,7 @@ type Config struct {
 	Listener net.Listener     // closed when AcceptConnections returns
 	Stream   *raftnode.Stream // receives the connections that are meant for Raft
 	Gossip   interface{ Members() []api.Member }
+	Networks func() model.MachineNetworks // of this machine
 	// Generations is what this server knows about where the members run. The service keeps it up to date.
 	Generations *generation.Table
 	Version     string

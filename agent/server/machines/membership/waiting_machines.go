@@ -59,7 +59,10 @@ func (w *waitingMachines) add(a *model.Applicant, now time.Time) error {
 	defer w.mu.Unlock()
 	key := string(a.PublicKey)
 	if m := w.byKey[key]; m != nil && slices.Equal(m.Ticket, a.Ticket) {
-		m.lastSeen = now
+		// Only the networks may change while a code is shown. Callers of find may still read the old entry.
+		updated := *m.Applicant
+		updated.Networks = a.Networks
+		w.byKey[key] = &waitingMachine{Applicant: &updated, since: m.since, lastSeen: now}
 		return nil
 	}
 	delete(w.byKey, key)

@@ -148,12 +148,12 @@ func faults() []fault {
 		{"error version s3", "old FSM", "same Cube build", func(c cluster) { c.s3.Incompatible = "old FSM" }},
 		{"error tunnel n2", "n1 can't reach n2 at 10.0.0.1, UDP port 5559", "Allow UDP port 5559", func(c cluster) {
 			c.n2.Node.Tunnel.Port = 5559
-			c.n2.Node.Network.Address = netip.MustParseAddr("198.18.128.2")
+			c.n2.Node.Network.Address = netip.MustParseAddr("10.82.128.2")
 			c.n1.Probes = []netip.Addr{c.n2.Node.Network.Address}
 			c.n1.Facts.SilentPeers = c.n1.Probes
 		}},
 		{"error tunnel n1", "1276 bytes get to n2", "ip link set", func(c cluster) {
-			c.n2.Node.Network.Address = netip.MustParseAddr("198.18.128.2")
+			c.n2.Node.Network.Address = netip.MustParseAddr("10.82.128.2")
 			c.n1.Facts.SmallPaths = []model.PathMTU{{Peer: c.n2.Node.Network.Address, MTU: 1276}}
 		}},
 		{"warning encryption n2", "without root", "as root", func(c cluster) {

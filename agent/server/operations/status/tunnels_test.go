@@ -21,7 +21,7 @@ func tunneledNodes(count uint32) (nodes []*api.Node) {
 
 func TestTunnelProblems(t *testing.T) {
 	nodes := append(tunneledNodes(3), &api.Node{Name: "rootless"})
-	nodes[0].Attributes[api.AttributeSilentPeers] = "198.18.128.1 198.18.128.2 198.18.128.77 nonsense"
+	nodes[0].Attributes[api.AttributeSilentPeers] = "10.82.128.1 10.82.128.2 10.82.128.77 nonsense"
 	nodes[2].Attributes[api.AttributeTunnelTrouble] = "no TUN"
 	var got []string
 	for _, p := range tunnelProblems(nodes) {

@@ -33,7 +33,7 @@ func Traffic(ctx context.Context, args []string) error {
 	}
 	// The first client on a machine has its DNS server at the start of the range.
 	resolver := &net.Resolver{PreferGo: true, Dial: func(_ context.Context, network, _ string) (net.Conn, error) {
-		return net.Dial(network, "198.18.0.1:53")
+		return net.Dial(network, "10.82.0.1:53")
 	}}
 	conn, err := (&net.Dialer{Resolver: resolver, Timeout: 10 * time.Second}).DialContext(ctx, "tcp4", args[1])
 	if err != nil {

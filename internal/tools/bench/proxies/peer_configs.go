@@ -74,7 +74,7 @@ const coreDNSConfig = `
 .:18053 {
 	bind ` + coreDNSIP + `
 	hosts /dev/null {
-		198.19.0.2 ` + serviceDomain + `
+		10.83.0.2 ` + serviceDomain + `
 	}
 }
 `
