@@ -21,8 +21,8 @@ func onAllOfTen() model.MachineNetworks {
 	return model.MachineNetworks{{Prefix: netip.MustParsePrefix("10.0.0.0/8")}}
 }
 
-// addMachine starts a client that has to be accepted, unless it has an invitation.
-func (c *Cluster) addMachine(networks func() model.MachineNetworks, invitation *identity.Invitation) *Agent {
+// addLateMachine starts a client that has to be accepted, unless it has an invitation.
+func (c *Cluster) addLateMachine(networks func() model.MachineNetworks, invitation *identity.Invitation) *Agent {
 	a := c.agent(c.t.TempDir(), "late", "10.0.1.9")
 	a.enableClient()
 	a.cfg.Network = host{Host: c.Net.Host(a.IP), remote: true}
@@ -74,7 +74,7 @@ func TestOverlappingMachineJoinsAfterTheRangeHasChanged(t *testing.T) {
 		const free = `range = "172.16.0.0/16"`
 		a.Submit(fakeTask("web"))
 		a.Runs("web", 1, time.Minute)
-		accept := a.acceptCommand(a.addMachine(onAllOfTen, nil))
+		accept := a.acceptCommand(a.addLateMachine(onAllOfTen, nil))
 		a.types(1, accept, "the network 10.0.0.0/8 of late overlaps", "stop all jobs", free)
 
 		a.types(0, "task stop web")
@@ -96,7 +96,7 @@ func TestOverlappingMachineJoinsAfterItsNetworkHasChanged(t *testing.T) {
 			}
 			return onAllOfTen()
 		}
-		accept := a.acceptCommand(a.addMachine(networks, nil))
+		accept := a.acceptCommand(a.addLateMachine(networks, nil))
 		a.types(1, accept, "overlaps")
 		repaired.Store(true)
 		time.Sleep(5 * time.Second) // The machine repeats its request every second.
@@ -109,7 +109,7 @@ func TestOverlappingMachineKeepsItsInvitation(t *testing.T) {
 	withAdministrator(t, 1, func(a administrator) {
 		invitation, err := identity.ParseInvitation(strings.TrimSpace(a.types(0, "node invite -t {{.Invitation}}")))
 		a.Servers[0].check(err)
-		late := a.addMachine(onAllOfTen, &invitation)
+		late := a.addLateMachine(onAllOfTen, &invitation)
 		time.Sleep(time.Minute)
 		if err := late.Stop(); err == nil || !strings.Contains(err.Error(), `set range = "172.16.0.0/16"`) {
 			t.Fatalf("the agent ended with %v, want a refusal", err)
