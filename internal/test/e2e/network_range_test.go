@@ -63,7 +63,7 @@ func TestProviderWithAllOfTen(t *testing.T) {
 			r := &routing{site: s, edges: s.servers}
 			w := workload{name: "web", task: on("n2")}
 			web := r.deploy(w)[0]
-			r.responds(http.StatusOK, generous, r.outside(w, "/")...)
+			r.responds(http.StatusOK, generous, r.outside(w, "/work?")...)
 			// The edge keeps its connection open.
 			peers := later.host.sh(t, "nsenter -t %s -n ss -Htn state established | awk '{ print $4 }'",
 				r.processOf(web).pid)
