@@ -44,6 +44,7 @@ const (
 	CauseOneOff     = "one-off"     // a release step has succeeded, or a one-off job needs an instance's volumes
 	CauseLaunch     = "launch"      // the job was launched by a periodic or parameterized parent
 	CauseRestore    = "restore"     // a snapshot was restored
+	CauseDenied     = "denied"      // a registry has denied a node the image of an instance
 )
 
 // Evaluation is a request for the scheduler to evaluate a job. Evaluations are persisted in the state store.

@@ -36,6 +36,17 @@ func ImageRepository(image string) string {
 	return strings.TrimSuffix(strings.ToLower(reference.Domain(named)), ":443") + "/" + reference.Path(named)
 }
 
+// ImageRegistry returns the host under which 'docker login' stores the login for an image. It returns "" if the name is
+// invalid.
+func ImageRegistry(image string) string {
+	image, _ = CutLocalPin(image)
+	named, err := reference.ParseNormalizedNamed(image)
+	if err != nil {
+		return ""
+	}
+	return reference.Domain(named)
+}
+
 // ClusterImagePrefix identifies images that come from the cluster's store instead of a registry.
 const ClusterImagePrefix = "cube.internal/"
 

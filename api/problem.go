@@ -103,6 +103,7 @@ const (
 	KindUpdateWaits  = "update-waits"
 	KindUpdateFailed = "update-failed"
 	KindMixedImages  = "mixed-images"
+	KindImageDenied  = "image-denied"
 	KindRunsSkipped  = "runs-skipped"
 	KindRunMissed    = "run-missed"
 	KindRunCutShort  = "run-cut-short"

@@ -49,6 +49,9 @@ func (c *Client) LookUpTag(ctx context.Context, q model.TagQuery) (answer *model
 		return &model.TagAnswer{Pulling: true}, nil
 	}
 	if refusal, ok := errors.AsType[*driver.StartError](err); ok && refusal.Permanent {
+		if q.Access && refusal.Failure == model.FailureImageDenied {
+			return &model.TagAnswer{Denied: true}, nil
+		}
 		return nil, api.Errorf(api.CodeNotFound, "%v", err)
 	}
 	if err != nil {

@@ -168,6 +168,15 @@ func (s *state) evaluateAfterEnd(j *job, a allocation) {
 	}
 }
 
+// evaluateAfterDenial lets the scheduler look for another node. One evaluation covers all denials of a log entry.
+func (s *state) evaluateAfterDenial(j *job, a allocation) {
+	open := s.evaluations.get(s.counters(j.handle).open)
+	covered := open != nil && open.CreateIndex == s.index
+	if a.wanted() && !covered {
+		s.evaluate(j, api.CauseDenied, s.names[a.node], nil)
+	}
+}
+
 // deleteEvaluation deletes an evaluation, regardless of its status.
 func (s *state) deleteEvaluation(id api.ID) {
 	e := s.evaluations.get(id)

@@ -68,6 +68,9 @@ func (s *state) causeOf(e *api.Evaluation, p *model.Placement) (cause string, de
 	case row.Phase == api.PhaseFailed && row.Version == p.Version:
 		n, _ := s.nodes.get(row.Node)
 		return api.CauseAllocEnded, last.failure.Reason(n.node.Name)
+	case last.failure == model.FailureImageDenied && row.Version == p.Version:
+		n, _ := s.nodes.get(row.Node)
+		return api.CauseDenied, reason.DeniedOn.New(n.node.Name)
 	case e != nil && model.EvaluationUnrelatedTo(e, &row, p.Version):
 		return api.CauseUpdate, ""
 	}

@@ -320,7 +320,7 @@ func (c *checker) slots() {
 	// the slot field.
 	nodes := map[slotKey]uint32{}
 	leave := func() {
-		if ended > keptEnded {
+		if ended > keptEnded && surplusOf(c.s.endedOf(slot.job, slot.task, slot.slot)) > 0 {
 			surplus++
 			_, ok := c.s.allocations.surplus.Get(slot)
 			c.that(ok, "slot %d of %s/%s has %d terminal allocations but is not marked for deletion", slot.slot,

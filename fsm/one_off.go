@@ -20,7 +20,12 @@ func (t *tables) OneOffs(parent string) (runs []model.OneOffRun) {
 func (t *tables) oneOffRun(j *job) model.OneOffRun {
 	run := model.OneOffRun{Job: j.current()}
 	var a allocation
-	t.eachOfJob(j.handle, func(only allocation) bool { a = only; return false })
+	t.eachOfJob(j.handle, func(next allocation) bool {
+		if next.id > a.id { // There are several if a node was denied the image.
+			a = next
+		}
+		return true
+	})
 	if a.id != 0 {
 		run.Allocation, run.Active = a.id, !t.confirmedGone(&a)
 		if n, _ := t.nodes.get(t.names[a.node]); run.Active && n.node.Status == api.NodeDown {
@@ -28,12 +33,13 @@ func (t *tables) oneOffRun(j *job) model.OneOffRun {
 		}
 	}
 	open := t.evaluations.get(t.counters(j.handle).open)
+	handedOver := a.failure == model.FailureImageDenied && a.desired == api.DesiredStop
 	switch {
 	case t.completed(j, run.Job.Version, j.versions[0].handles[0], 0):
 		run.Status = api.OneOffComplete
 	case run.Job.Stopped:
 		run.Status = api.OneOffFailed
-	case a.id == 0 && open != nil:
+	case (a.id == 0 && open != nil) || handedOver:
 		run.Status, run.Active = api.OneOffPending, true
 	case a.id == 0 || !a.wanted():
 		run.Status = api.OneOffFailed

@@ -60,11 +60,25 @@ func (b *Reap) apply(s *state, _ string) Result {
 // updateSurplus maintains the set of slots that have too many terminal allocations.
 func (s *state) updateSurplus(a allocation) {
 	key := slotKey{job: a.job, task: a.task, slot: a.slot}
-	if ended := s.endedOf(a.job, a.task, a.slot); len(ended) > keptEnded {
+	if ended := s.endedOf(a.job, a.task, a.slot); surplusOf(ended) > 0 {
 		s.allocations.surplus.Set(key)
 	} else {
 		s.allocations.surplus.Delete(key)
 	}
+}
+
+// surplusOf returns how many of a slot's terminal allocations are too many. Those that were denied an image since
+// the last start are kept, because they tell the scheduler which nodes it has tried.
+func surplusOf(ended []allocation) int {
+	surplus := max(0, len(ended)-keptEnded)
+	for i := len(ended) - 1; i >= max(0, len(ended)-model.MaxDenials); i-- {
+		if ended[i].failure == model.FailureImageDenied {
+			surplus = min(surplus, i)
+		} else if ended[i].started != 0 {
+			break
+		}
+	}
+	return surplus
 }
 
 // endedOf returns a slot's terminal allocations, oldest first.
@@ -92,7 +106,7 @@ func (t *tables) reapable(a *allocation) bool {
 		return false
 	}
 	ended := t.endedOf(a.job, a.task, a.slot)
-	if pos := slices.IndexFunc(ended, func(o allocation) bool { return o.id == a.id }); pos < len(ended)-keptEnded {
+	if pos := slices.IndexFunc(ended, func(o allocation) bool { return o.id == a.id }); pos < surplusOf(ended) {
 		return true
 	}
 	j := t.jobs.get(t.names[a.job])
@@ -130,7 +144,7 @@ func (s *Snapshot) Garbage(limit int) *Reap {
 	var r Reap
 	s.allocations.surplus.Scan(func(k slotKey) bool {
 		ended := s.endedOf(k.job, k.task, k.slot)
-		for i := range ended[:max(0, len(ended)-keptEnded)] {
+		for i := range ended[:surplusOf(ended)] {
 			if left > 0 && s.confirmedGone(&ended[i]) {
 				r.Allocations = append(r.Allocations, ended[i].id)
 				left--

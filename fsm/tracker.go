@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/fsm/rowtree"
 	"cube/internal/model"
 )
@@ -19,7 +20,7 @@ func newTrackers() rowtree.Dense[tracker] {
 	return rowtree.NewDense(func(a, b tracker) bool { return a.id < b.id })
 }
 
-// RescheduleHistory returns the history that the scheduler needs to replace a terminal allocation. It is empty if the
+// RescheduleHistory returns the history that the scheduler needs to replace an allocation. It is empty if the
 // allocation does not exist.
 func (s *Snapshot) RescheduleHistory(id api.ID) model.RescheduleHistory {
 	last, ok := s.allocations.get(id)
@@ -29,7 +30,9 @@ func (s *Snapshot) RescheduleHistory(id api.ID) model.RescheduleHistory {
 	row, _ := s.allocations.trackers.Get(tracker{id: id})
 	history := model.RescheduleHistory{Tracker: row.RescheduleTracker, PlacedAt: last.createdAt,
 		EndedAt: last.modifiedAt}
-	for _, a := range slices.Backward(s.allocations.ofSlot(last.job, last.task, last.slot)) {
+	slot := s.allocations.ofSlot(last.job, last.task, last.slot)
+	history.DeniedNodes = s.deniedNodes(slot, &last)
+	for _, a := range slices.Backward(slot) {
 		failed := a.phase == api.PhaseFailed && a.failure.AvoidsNode() && a.desired == api.DesiredRun
 		if !failed || a.version != last.version {
 			continue
@@ -39,6 +42,27 @@ func (s *Snapshot) RescheduleHistory(id api.ID) model.RescheduleHistory {
 		}
 	}
 	return history
+}
+
+// deniedNodes returns model.RescheduleHistory.DeniedNodes for one of a slot's allocations.
+func (t *tables) deniedNodes(slot []allocation, last *allocation) (nodes []string) {
+	for _, a := range slices.Backward(slot) {
+		if a.id > last.id {
+			continue
+		}
+		denied := a.failure == model.FailureImageDenied
+		hasRun := a.started != 0 && !denied
+		if hasRun || a.version != last.version {
+			break
+		}
+		if reason.Has(t.messages(a.id).reason, reason.ReplacementRequested) {
+			break
+		}
+		if denied {
+			nodes = append(nodes, t.names[a.node])
+		}
+	}
+	return nodes
 }
 
 func (w *writer) rescheduleTracker(t model.RescheduleTracker) {

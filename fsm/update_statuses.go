@@ -83,6 +83,9 @@ func (s *state) applyStatus(old allocation, st *model.AllocationStatus) {
 	s.change(j, old, a)
 	if a.live() {
 		s.updateStranded(j, &old, &a)
+		if a.failure == model.FailureImageDenied && old.failure != a.failure {
+			s.evaluateAfterDenial(j, a)
+		}
 		if a.health == api.HealthHealthy && old.health != api.HealthHealthy {
 			s.noteDataImage(j, &a)
 		}

@@ -115,7 +115,7 @@ func (c *reconciler) moveOut(r *request, s *slot, nodes *placer) bool {
 	}
 	away := s.nextRetry.avoid(c.view)
 	if s.moveTimedOut() && s.beside.NodeOrdinal >= 0 {
-		away = []int32{int32(s.beside.NodeOrdinal)}
+		away = slices.Insert(away, 0, int32(s.beside.NodeOrdinal))
 	}
 	n := c.evicting(row)
 	why := n.Drain.Reason(n.Name)

@@ -9,14 +9,22 @@ import (
 	"cube/internal/model"
 )
 
-// oneOff reconciles a one-off job. It gets a single allocation, which is not replaced however it ends.
+// oneOff reconciles a one-off job. Its allocation is only replaced if its node was denied an image, so that it has
+// never started.
 func (c *reconciler) oneOff() {
 	t := c.job.Tasks[0]
 	giveUp := c.job.SubmittedAt.Add(model.ConsolePlacementTimeout)
+	placed := slices.ContainsFunc(c.rows, func(row model.AllocationRow) bool {
+		return row.Live() || !row.HandedOver()
+	})
 	switch {
-	case len(c.rows) > 0:
+	case placed:
 		c.stopUnwanted()
-		c.stopSurplus(newRequest(c.view, c.job, t))
+		r := newRequest(c.view, c.job, t)
+		c.stopSurplus(r)
+		if !c.job.Together {
+			c.handOver(r)
+		}
 	case c.job.IsConsole() && giveUp.UnixNano() <= c.options.Now:
 		c.report(reason.ConsoleNotPlaced.New(model.ConsolePlacementTimeout))
 	default:

@@ -91,6 +91,7 @@ func (c *reconciler) task(t *api.Task) {
 	waits := c.unmetDependency(t)
 	r.waits, r.before = waits.reason != "", c.previousRequest(r)
 	r.waitFailed = waits.failed
+	c.handOver(r)
 	slots := c.slots(r)
 	keepEmpty(slots, borrowers)
 	c.limitParallel(t, slots)

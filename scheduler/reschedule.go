@@ -13,7 +13,7 @@ import (
 type retry struct {
 	tracker model.RescheduleTracker
 	due     int64    // earliest time for the placement, in Unix nanoseconds
-	failed  []string // IDs of the nodes where this slot recently failed, most recent first
+	failed  []string // IDs of the nodes where this slot was recently denied an image or failed, worst first
 }
 
 // avoid returns the ordinals of the nodes to avoid, worst first.
@@ -126,8 +126,9 @@ func (c *reconciler) reschedule(t *api.Task, s *slot, due slotState) {
 // reasons.
 func (c *reconciler) sameAttempt(row *model.AllocationRow) *retry {
 	history := c.state.RescheduleHistory(row.ID)
-	if history.Tracker == (model.RescheduleTracker{}) && len(history.FailedNodes) == 0 {
+	failed := slices.Concat(history.DeniedNodes, history.FailedNodes)
+	if history.Tracker == (model.RescheduleTracker{}) && len(failed) == 0 {
 		return nil
 	}
-	return &retry{tracker: history.Tracker, failed: history.FailedNodes}
+	return &retry{tracker: history.Tracker, failed: failed}
 }

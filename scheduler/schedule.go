@@ -65,7 +65,7 @@ type State interface {
 	// JobRows yields the job's live allocations plus the most recent allocation in each slot, sorted by task, slot and
 	// ID.
 	JobRows(job string) iter.Seq[model.AllocationRow]
-	// RescheduleHistory returns the reschedule history for an instance that has terminated.
+	// RescheduleHistory returns the reschedule history for an instance that has terminated or has not started.
 	RescheduleHistory(id api.ID) model.RescheduleHistory
 	// StartedAt returns the start time of the instance's most recent run, in Unix milliseconds according to the node's
 	// clock, or 0 if the instance has not started. This method is rarely called.

@@ -154,6 +154,9 @@ func (c *reconciler) slot(r *request, number uint32, rows []model.AllocationRow)
 			s.beside, s.next = in.ended, slotFailed
 		} else if in.ended.Desired == api.DesiredStop {
 			s.beside = in.ended
+			if in.ended.HandedOver() {
+				s.nextRetry = c.afterHandOver(in.ended)
+			}
 		} else if in.ended.Failure == model.FailureEngine {
 			s.nextRetry = c.sameAttempt(in.ended)
 		}
@@ -251,6 +254,9 @@ func (c *reconciler) endedState(row *model.AllocationRow, version uint64) slotSt
 // endedSlot classifies a slot whose last allocation is terminal, applying the reschedule policy.
 func (c *reconciler) endedSlot(t *api.Task, number uint32, row *model.AllocationRow) slot {
 	s := slot{number: number, state: c.endedState(row, c.job.Version), last: row}
+	if row.HandedOver() {
+		s.retry = c.afterHandOver(row)
+	}
 	if row.Version != c.job.Version || row.Desired == api.DesiredStop {
 		return s
 	}

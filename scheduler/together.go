@@ -19,6 +19,9 @@ type wholeJob struct {
 	latest   *model.AllocationRow  // the newest live instance, or else the newest that has ended
 	live     []int                 // the nodes that are up and have instances
 
+	denied         []string // the IDs of the nodes that were denied one of its images
+	deniedTooOften bool     // see model.MaxDenials
+
 	node int // where the job belongs; -1 if no node can take it
 }
 
@@ -62,12 +65,26 @@ func (c *reconciler) findWholeJob() *wholeJob {
 			w.add(&row)
 		}
 	}
-	var pinned bool
-	w.node, pinned = w.pinnedTo(family)
-	if !pinned {
-		w.node = w.best()
-	}
+	w.findDenials()
+	w.node = w.choose(family)
 	return w
+}
+
+// choose returns the job's node, or -1. It only takes a node that was denied an image if there is no other.
+func (w *wholeJob) choose(family []string) int {
+	node, pinned := w.pinnedTo(family)
+	if pinned && !w.leavesAfterDenial() {
+		return node
+	}
+	if len(w.denied) > 0 {
+		if other := w.best(w.wasDenied); other >= 0 {
+			return other
+		}
+	}
+	if pinned {
+		return node
+	}
+	return w.best(func(int) bool { return false })
 }
 
 // runs reports whether the instance may be running. An instance that is stopping on a down node doesn't count.
@@ -151,14 +168,14 @@ func (r *request) creates(volume string) bool {
 }
 
 // best returns a node that fits the whole job, or -1. It prefers the job's previous node, and then its tasks' scores.
-func (w *wholeJob) best() int {
-	if l := w.latest; l != nil && w.whyUnfit(l.NodeOrdinal) == "" {
+func (w *wholeJob) best(skips func(node int) bool) int {
+	if l := w.latest; l != nil && !skips(l.NodeOrdinal) && w.whyUnfit(l.NodeOrdinal) == "" {
 		return l.NodeOrdinal
 	}
 	v := w.c.view
 	var candidates []candidate
 	for node := range v.nodes {
-		if w.total.Fits(v.free[node].Add(w.held[node])) && w.whyUnfit(node) == "" {
+		if !skips(node) && w.total.Fits(v.free[node].Add(w.held[node])) && w.whyUnfit(node) == "" {
 			tie := mix64(v.hash[node] ^ hashString(w.c.job.Name))
 			candidates = append(candidates, candidate{node: int32(node), tie: tie})
 		}

@@ -80,6 +80,7 @@ const (
 	Rebalanced  = Args3[string, string, string]("rebalanced")   // old node, new node, user ("" if unknown)
 	FailedOn    = Args1[string]("failed-on")                    // node on which the previous instance failed
 	PortTakenOn = Args1[string]("port-taken-on")                // node on which the port was in use
+	DeniedOn    = Args1[string]("denied-on")                    // node that a registry has denied the image
 	CutOffOn    = Args1[string]("cut-off-on")                   // node whose client lost contact with all servers
 
 	// Why a rebalance did not move an instance.

@@ -30,6 +30,7 @@ const (
 	ExitUnseen     = Plain("exit-unseen")
 	InstanceGone   = Plain("instance-gone")                              // The instance was removed outside of Cube.
 	StartFailed    = Args1[error]("start-failed")                        // error
+	LogIn          = Args2[string, string]("log-in")                     // registry, node that it has denied an image
 	MaxRun         = Args1[time.Duration]("max-run")                     // max_run_duration
 	HookTimeout    = Args1[time.Duration]("hook-timeout")                // timeout of the hook
 	CheckRestart   = Args3[string, int, string]("check-restart")         // check, number of failures in a row, output

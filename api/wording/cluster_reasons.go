@@ -79,6 +79,7 @@ var clusterTexts = map[reason.Kind]string{
 	reason.Evaluation:  "{1}",
 	reason.FailedOn:    "previous instance failed on {1}",
 	reason.PortTakenOn: "port was in use on {1}",
+	reason.DeniedOn:    "{1} was denied the image",
 	reason.CutOffOn:    "{1} lost contact with all servers",
 
 	reason.MoveCancelled:    "the rebalance was cancelled",

@@ -253,6 +253,7 @@ var causes = map[string]string{
 	api.CauseRelease:    "volume released",
 	api.CausePreempted:  "preempted by a higher-priority job",
 	api.CauseRestore:    "snapshot restored",
+	api.CauseDenied:     "a node was denied an image",
 }
 
 // Cause describes why a job was evaluated, such as "a node went down". Unknown causes are returned unchanged.

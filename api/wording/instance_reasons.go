@@ -75,6 +75,9 @@ var instancePhrases = map[reason.Kind]func(a arguments) string{
 	reason.Progress:    func(a arguments) string { return foreignError(a.text(1)) },
 	reason.Driver:      func(a arguments) string { return foreignError(a.text(1)) },
 	reason.StartFailed: func(a arguments) string { return "start failed: " + foreignError(a.text(1)) },
+	reason.LogIn: func(a arguments) string {
+		return "if the name is right, " + logIn(a.text(1), a.text(2))
+	},
 	reason.StopFailed: func(a arguments) string {
 		return "stop failed: " + foreignError(a.text(1)) + "; retrying in " + a.text(2)
 	},

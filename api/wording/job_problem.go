@@ -200,11 +200,14 @@ func FailureProblem(f *FailingInstances, t *api.Task) api.Problem {
 		}
 		if _, digest := api.SplitPin(t.Image); digest != "" {
 			return f.cannotStart("cannot pull the image", "cannot start", cmp.Or(message, retrying),
-				"If the registry has deleted this image, run the task file with -pull. If it is private, the node needs credentials for the registry.")
+				"If the registry has deleted this image, run the task file with -pull. If it is private, "+
+					logIn(api.ImageRegistry(t.Image), f.Node)+".")
 		}
 		return f.cannotStart("cannot pull the image", "cannot start", cmp.Or(message, retrying),
 			"Check the name and tag of the image "+t.Image+
-				". If it is private, the node needs credentials for the registry.")
+				". If it is private, "+logIn(api.ImageRegistry(t.Image), f.Node)+".")
+	case model.FailureImageDenied:
+		return deniedInstancesProblem(f, t, retrying)
 	case model.FailureImageRefused:
 		return f.cannotStart("cannot start", "is not running", cmp.Or(message, retrying),
 			"Correct the task or its image, and run the file again.")

@@ -68,6 +68,8 @@ type Config struct {
 	ImageSource ImageSource
 	// Access determines whether the job may use the node's registry logins and private images.
 	Access api.NodeAccess
+	// NodeName is for messages that tell users on which machine to do something.
+	NodeName string
 	// NoHost is set if the job was submitted without api.CapHost, which limits its images and labels.
 	NoHost bool
 	// DiscardsVolumes allows VOLUMEs of the image at which nothing is mounted. Their files end with the container.
@@ -199,6 +201,7 @@ type StartError struct {
 	Failure model.Failure // FailureStart, FailurePortTaken, one of the image, or FailureEngine for the machine's fault
 	Port    int           // the host port; only set with FailurePortTaken
 	Holder  api.Reason    // Holder is set if one of Cube's containers or the edge is using the port.
+	LogIn   api.Reason    // where to log in; only set with FailureImageDenied
 	// Permanent indicates that Start will keep failing until the task or the node changes. The client still retries,
 	// but only after the restart policy's max_delay.
 	Permanent bool

@@ -295,18 +295,26 @@ func (a *State) applyHookFailures(p *Policy, now time.Time) {
 		if !a.currentHook(h) || !failedByItself {
 			continue
 		}
-		reason := h.HookReason(h.Status.Message)
 		switch {
 		case h.Kind == api.KindPrestart && a.Stage == StagePending:
-			a.recordHookFailure(h)
-			a.restartOrFail(p, restartRequest{reason: reason}, now)
+			a.prestartFailed(h, p, now)
 			return
 		case h.Kind == api.KindSidecar && a.Stage == StageRunning:
 			a.recordHookFailure(h)
-			a.stopFailed(reason)
+			a.stopFailed(h.HookReason(h.Status.Message))
 			return
 		}
 	}
+}
+
+func (a *State) prestartFailed(h *State, p *Policy, now time.Time) {
+	a.recordHookFailure(h)
+	message := h.Status.Message
+	if h.Status.Failure == model.FailureImageDenied {
+		a.awaitLogin(p, h.HookReason(reason.Without(message, reason.LogIn)), reason.Only(message, reason.LogIn), now)
+		return
+	}
+	a.restartOrFail(p, restartRequest{reason: h.HookReason(message)}, now)
 }
 
 // recordHookFailure copies the result of a failed hook to the allocation's status.

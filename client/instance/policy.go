@@ -21,6 +21,7 @@ type Policy struct {
 	ScheduledRun     bool // see api.Job.RunsOnce; the servers replace it if it could not start
 	HasInputs        bool // see hasInputs
 	Exclusive        bool // a second copy of an instance could do harm
+	IsRelease        bool // it is a one-off job, but no console
 	HasData          bool // it writes to a volume or a path on this node
 	RoutesEarly      bool // see model.RoutingEarly
 	Checks           []api.Check
@@ -67,6 +68,7 @@ func NewPolicy(j *api.Job, t *api.Task, moved bool) *Policy {
 		p.MinHealthy, _ = t.MigrateTimes()
 	}
 	p.HasData = writesTo(t.Volumes) || len(t.WrittenHostPaths()) > 0
+	p.IsRelease = j.OneOff != nil && !j.IsConsole()
 	p.MayComplete = j.MayComplete(t)
 	p.HasDependencies = len(t.DependsOn) > 0
 	p.HealthAwaited = j.Awaited(t.Name, api.DependHealthy)

@@ -63,6 +63,30 @@ func (a *State) restartOrFail(p *Policy, r restartRequest, now time.Time) {
 	}
 }
 
+// loginRetry is how often a node that is denied an image tries again. Somebody may be logging in and watching.
+const loginRetry = 20 * time.Second
+
+// awaitLogin schedules another start after the node was denied an image. That is not the task's fault, so its restart
+// policy doesn't apply. Meanwhile, the scheduler may move the instance.
+func (a *State) awaitLogin(p *Policy, why, advice api.Reason, now time.Time) {
+	if p != nil && p.RunsOnce {
+		// A user is waiting for the result. A release step only waits once, so that the scheduler can move it.
+		mayMove := p.IsRelease && a.Status.Restarts == 0
+		if !mayMove {
+			a.finish(api.PhaseFailed, reason.Join(why, advice))
+			return
+		}
+	}
+	a.retire()
+	a.Stage = StagePending
+	a.Due = now.Add(loginRetry)
+	a.setStatus(func(s *model.AllocationStatus) {
+		s.Restarts++
+		s.Phase = api.PhasePending
+		s.Message = reason.Join(why, advice)
+	})
+}
+
 // replace stops the running instance and schedules a replacement to start after it exits. If the restart policy does
 // not allow a restart, the allocation fails.
 func (a *State) replace(p *Policy, reason api.Reason, now time.Time) {

@@ -105,6 +105,9 @@ func (a *State) started(e Started, p *Policy, now time.Time) {
 	early := a.Exit
 	a.Refusals = 0
 	a.Instance, a.Exit = e.Handle, nil
+	if a.Status.Failure == model.FailureImageDenied { // Even if it must stop, the servers must know that it has run.
+		a.setStatus(func(s *model.AllocationStatus) { s.Failure = model.FailureNone })
+	}
 	if a.Stage == StageStopping {
 		return // the next driver call will stop this instance
 	}
@@ -181,6 +184,10 @@ func (a *State) startFailed(err error, p *Policy, now time.Time) {
 		// port or node.
 		a.setStatus(func(s *model.AllocationStatus) { s.Port = uint16(start.Port) })
 		a.finish(api.PhaseFailed, reason.Join(reason.StartFailed.New(err), start.Holder))
+		return
+	}
+	if failure == model.FailureImageDenied {
+		a.awaitLogin(p, reason.StartFailed.New(err), start.LogIn, now)
 		return
 	}
 	a.restartOrFail(p, restartRequest{reason: reason.StartFailed.New(err), useMaxDelay: permanent}, now)

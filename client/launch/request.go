@@ -100,7 +100,7 @@ func Configure(j *api.Job, a *instance.State, t *api.Task, p Placement) (*driver
 	c := &driver.Config{
 		Owner: p.Owner, Key: a.Key(), ID: p.ID, Job: a.Job, Task: a.Task, Slot: a.Slot, Version: a.Version,
 		Image: images[0].Name, Command: i.Text(t.Command), Args: i.list(t.Args), User: i.Text(t.User),
-		WorkDir: i.Text(t.WorkDir), Images: images, NoHost: j.NoHost,
+		WorkDir: i.Text(t.WorkDir), Images: images, NoHost: j.NoHost, NodeName: p.Node.Name,
 		Network: Network(j, a, t, n),
 		Devices: devices, Volumes: volumes, Resources: t.Resources, Dir: p.Dir, Env: env,
 		KillSignal: t.KillSignal, KillTimeout: t.KillTimeout,

@@ -18,15 +18,20 @@ const (
 	FailureCheck      // a failing health check reached its restart_after limit
 	FailureTimeout    // the instance ran longer than MaxRunDuration
 	FailureDisconnect // The client stopped the instance after being disconnected for StopOnClientAfter.
-	FailureImage      // The image or an artifact is missing, forbidden or invalid. The client keeps retrying.
+	FailureImage      // The image or an artifact is missing or invalid. The client keeps retrying.
 	// The container engine doesn't respond. Unlike the others, this failure is only reported while it lasts. It only
 	// ends an instance that the node can't start, so that the instance is placed on another node.
 	FailureEngine
 	FailureImageRefused // The node has the image, but won't run it as the task asks. The client keeps retrying.
+	// The registry denies this node the image, which may also mean that it doesn't exist. The client keeps retrying,
+	// and the scheduler moves the instance if another node can take it.
+	FailureImageDenied
 )
 
 // OfImage reports whether the image or an artifact is at fault. A deployment doesn't wait for that to pass.
-func (f Failure) OfImage() bool { return f == FailureImage || f == FailureImageRefused }
+func (f Failure) OfImage() bool {
+	return f == FailureImage || f == FailureImageRefused || f == FailureImageDenied
+}
 
 // PreventsStart reports whether the node knows that a start with this failure has not begun the program.
 func (f Failure) PreventsStart() bool {
@@ -134,6 +139,16 @@ func (r *AllocationRow) CrashedOnce() bool {
 
 // Wanted reports whether the instance should be running: it is neither terminal nor being stopped.
 func (r *AllocationRow) Wanted() bool { return r.Live() && r.Desired == api.DesiredRun }
+
+// AwaitsLogin reports whether the instance should run, but can't start because its node is denied an image.
+func (r *AllocationRow) AwaitsLogin() bool {
+	return r.Failure == FailureImageDenied && r.Wanted() && r.Phase < api.PhaseRunning
+}
+
+// HandedOver reports whether the instance was told to stop while its node was denied an image.
+func (r *AllocationRow) HandedOver() bool {
+	return r.Failure == FailureImageDenied && r.Desired == api.DesiredStop
+}
 
 // FailedPermanently reports whether the instance failed and has no restarts left. External failures, such as port
 // conflicts, are excluded.

@@ -18,6 +18,8 @@ type TagQuery struct {
 	Pinned bool
 	// Local prefers the digest of the image that the node has under the tag. See api.PullMissing.
 	Local bool
+	// Access makes a denial an answer instead of an error. See TagAnswer.Denied.
+	Access bool `json:",omitempty"`
 	// Copies asks for TagAnswer.Copies instead of the digest.
 	Copies bool
 	// Volumes asks for TagAnswer.Facts instead, and says where to look. The image may then have a digest.
@@ -58,6 +60,7 @@ type TagAnswer struct {
 	Copies  []ImageCopy     `json:",omitempty"`
 	Facts   *api.ImageFacts `json:",omitempty"`
 	Pulling bool            `json:",omitempty"` // Facts is not known yet
+	Denied  bool            `json:",omitempty"` // the registry would deny the node a pull
 	// Pin is a local pin, or the digest of an image that came from a registry. It is empty if the node lacks the tag.
 	Pin string `json:",omitempty"`
 }

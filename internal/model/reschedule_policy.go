@@ -22,7 +22,14 @@ type RescheduleHistory struct {
 	EndedAt  int64 // Unix nanoseconds, from the leader's clock
 	// FailedNodes lists the nodes where instances with the same slot and version recently failed, most recent first.
 	FailedNodes []string
+	// DeniedNodes has the node of each of the slot's instances that was denied an image, most recent first. It only
+	// goes back to the latest instance that has started, had another version, or was replaced on request.
+	DeniedNodes []string
 }
+
+// MaxDenials is how often a slot may be denied an image before its instance stays where it is. Otherwise, a mistyped
+// name would visit every node.
+const MaxDenials = 16
 
 // NextReschedule returns the RescheduleTracker for a failed instance's replacement and the earliest time it can be
 // placed, in Unix nanoseconds. ok is false if no attempts remain.

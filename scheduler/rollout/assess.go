@@ -37,6 +37,8 @@ type Waits struct {
 	Runs    []model.OneOffRun // the job's one-off jobs
 	Release model.ReleaseWait
 	Outage  bool // an instance or a release step is not placed; see api.Explanation.Outage
+	// Evaluating is set while the scheduler has yet to look at the job. It may move an instance that awaits a login.
+	Evaluating bool
 	// Ahead returns the latest ProgressAt of an allocation and of those that start before it on its node. It may be
 	// nil.
 	Ahead func(api.ID) int64
@@ -61,6 +63,7 @@ type Waits struct {
 // Before that, the release steps must succeed.
 func Assess(d *model.Deployment, job *api.Job, rows iter.Seq[model.AllocationRow], now time.Time, w Waits) Outcome {
 	j := assessment{d: d, job: job, now: now, tasks: map[string]*count{}, ahead: w.Ahead}
+	j.evaluating = w.Evaluating
 	j.outage = w.Outage && now.Before(d.CreatedAt.Add(api.MaxHold))
 	for _, t := range job.Tasks {
 		c := &count{task: t, healthy: make([]bool, t.Count), running: make([]bool, t.Count),
@@ -113,6 +116,7 @@ type assessment struct {
 	ahead    func(api.ID) int64 // see Waits
 	workedAt int64              // the latest ProgressAt of the starts and stops that the deployment waits for
 
+	evaluating      bool       // see Waits
 	awaitsDependent bool       // see Outcome
 	advice          api.Reason // see Outcome
 	release         release
@@ -238,6 +242,9 @@ func (c *count) allowance(row *model.AllocationRow) time.Duration {
 	return 0
 }
 
+// handOverRecheck is how soon to look whether the scheduler has found another node for an instance that awaits a login.
+const handOverRecheck = 250 * time.Millisecond
+
 // checkStarting fails the deployment if an instance of the target version can't become healthy in time.
 func (j *assessment) checkStarting(c *count, row *model.AllocationRow) {
 	j.starting = true
@@ -251,6 +258,8 @@ func (j *assessment) checkStarting(c *count, row *model.AllocationRow) {
 		j.workedAt = max(j.workedAt, due.UnixNano())
 	}
 	switch {
+	case row.AwaitsLogin() && j.evaluating && due.After(j.now):
+		j.next = api.Earliest(j.next, j.now.Add(handOverRecheck))
 	case row.Failure.OfImage() && j.isNew(row):
 		c.Unhealthy++
 		j.blame(row, imageFailure(row.Failure, c.task).New)

@@ -181,6 +181,15 @@ func (w *World) RescheduleHistory(id api.ID) model.RescheduleHistory {
 			past.FailedNodes = append(past.FailedNodes, row.Node)
 		}
 	}
+	for _, row := range slices.Backward(w.rows[last.Job]) {
+		if row.Task != last.Task || row.Slot != last.Slot || row.ID > id {
+			continue
+		}
+		if row.Version != last.Version || row.Failure != model.FailureImageDenied {
+			break
+		}
+		past.DeniedNodes = append(past.DeniedNodes, row.Node)
+	}
 	return past
 }
 

@@ -38,8 +38,7 @@ type comparison struct {
 	retryAt time.Time // zero if all nodes have answered
 }
 
-// Lead compares the nodes' copies of images that have no digest.
-func (s *Service) Lead(l *replica.Leadership) {
+func (s *Service) leadMixedImages(l *replica.Leadership) {
 	m := &mixedImages{service: s}
 	m.byJob.Store(&map[string]comparison{})
 	s.mixed.Set(l, m)
@@ -58,8 +57,7 @@ func (s *Service) comparisons() map[string]comparison {
 // MixedImages returns the problem of a job whose instances run different code, or nil. Only the leader knows.
 func (s *Service) MixedImages(job string) *api.Problem { return s.comparisons()[job].problem }
 
-// AddProblems implements status.Reporter.
-func (s *Service) AddProblems(ctx context.Context, list []api.Problem) []api.Problem {
+func (s *Service) addMixedImages(ctx context.Context, list []api.Problem) []api.Problem {
 	all := s.comparisons()
 	for _, job := range slices.Sorted(maps.Keys(all)) {
 		if p := all[job].problem; p != nil && api.PermissionsFrom(ctx).Sees(job) {

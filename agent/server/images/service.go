@@ -1,6 +1,8 @@
 package images
 
 import (
+	"context"
+
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sync/semaphore"
 
@@ -9,6 +11,7 @@ import (
 	"cube/agent/server/core/peers"
 	"cube/agent/server/core/replica"
 	"cube/agent/server/images/imagestore"
+	"cube/api"
 	"cube/internal/lib/share"
 	"cube/internal/lib/signal"
 )
@@ -29,6 +32,7 @@ type Service struct {
 	copied    signal.Broadcast
 	index     *imageIndex
 	fallback  LayerSource
+	denials   replica.LeaderLocal[*denials]
 	mixed     replica.LeaderLocal[*mixedImages]
 }
 
@@ -41,3 +45,14 @@ func New(r *replica.Replica, peers *peers.Service, dispatcher *dispatcher.Servic
 
 // StoreSize returns the used and the maximum size of this server's image store in bytes.
 func (s *Service) StoreSize() (used, limit int64) { return s.blobs.Size() }
+
+// Lead compares the nodes' copies of images that have no digest, and finds the nodes that are denied an image.
+func (s *Service) Lead(l *replica.Leadership) {
+	s.leadMixedImages(l)
+	s.leadDenials(l)
+}
+
+// AddProblems implements status.Reporter.
+func (s *Service) AddProblems(ctx context.Context, list []api.Problem) []api.Problem {
+	return s.addDenials(ctx, s.addMixedImages(ctx, list))
+}

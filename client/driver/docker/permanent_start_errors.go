@@ -71,18 +71,21 @@ func pullError(name string, err error, text string) error {
 		"repository does not exist")
 	denied := errdefs.IsUnauthorized(err) || errdefs.IsPermissionDenied(err) ||
 		hasAny("unauthorized", "no basic auth credentials", "403 Forbidden", "denied")
+	surelyMissing := missing && !denied
 	what := "cannot be pulled"
-	if missing {
+	if surelyMissing {
 		what = "not found"
 	}
-	surelyMissing := missing && !denied
 	if surelyMissing && strings.Contains(name, "@") {
 		text = "the registry doesn't have this digest, and may have deleted it when the tag moved"
 	}
 	failed := &driver.StartError{Failure: model.FailureStart,
 		Err: errors.New(api.ShortImage(fmt.Sprintf("image %s %s: %s", name, what, text)))}
-	if missing || denied {
-		failed.Failure, failed.Permanent = model.FailureImage, true
+	failed.Permanent = missing || denied
+	if denied {
+		failed.Failure = model.FailureImageDenied
+	} else if missing {
+		failed.Failure = model.FailureImage
 	}
 	return failed
 }

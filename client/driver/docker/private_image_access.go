@@ -11,6 +11,7 @@ import (
 	"github.com/docker/docker/api/types/image"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/client/driver"
 	"cube/internal/model"
 )
@@ -141,10 +142,16 @@ func hasLogin(ctx context.Context, name string) bool {
 	return auth != "" || err != nil
 }
 
-// withLoginHint adds a hint about registry credentials to the error if the registry rejected an anonymous request.
+// withLoginHint adds to the error of a registry how the node can get access.
 func withLoginHint(c *driver.Config, name string, err error) error {
 	var failed *driver.StartError
-	if errors.As(err, &failed) && !mayLogIn(c, name) {
+	if !errors.As(err, &failed) {
+		return err
+	}
+	if failed.Failure == model.FailureImageDenied {
+		failed.LogIn = reason.LogIn.New(api.ImageRegistry(name), c.NodeName)
+	}
+	if !mayLogIn(c, name) {
 		failed.Err = fmt.Errorf("%w (for a private image, add namespace %s to a registry block on the node)",
 			failed.Err, api.RootNamespaceOf(c.Job))
 	}

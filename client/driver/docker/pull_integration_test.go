@@ -141,7 +141,7 @@ func TestPull(t *testing.T) {
 	login(t, `{}`)
 	err := s.pullImage(s.ctx, &driver.Config{}, name, func(string) {})
 	var failed *driver.StartError
-	if !errors.As(err, &failed) || !failed.Permanent || failed.Failure != model.FailureImage ||
+	if !errors.As(err, &failed) || !failed.Permanent || failed.Failure != model.FailureImageDenied ||
 		!strings.HasPrefix(err.Error(), "image "+name+" cannot be pulled: ") {
 		t.Errorf("without credentials the pull returns %v", err)
 	}

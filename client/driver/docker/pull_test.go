@@ -13,6 +13,7 @@ import (
 	"github.com/docker/docker/api/types/registry"
 	"github.com/docker/docker/pkg/jsonmessage"
 
+	"cube/api/wording"
 	"cube/client/driver"
 	"cube/internal/model"
 )
@@ -56,10 +57,10 @@ func TestProgress(t *testing.T) {
 func TestPullError(t *testing.T) {
 	for text, want := range map[string]model.Failure{
 		"manifest for redis:99 not found: manifest unknown: manifest unknown":                 model.FailureImage,
-		"pull access denied for web, repository does not exist or may require 'docker login'": model.FailureImage,
-		`Head "https://ghcr.io/v2/a/web/manifests/1": denied`:                                 model.FailureImage,
-		"denied: requested access to the resource is denied":                                  model.FailureImage,
-		"unexpected status from HEAD request to https://r.example/v2/web: 403 Forbidden":      model.FailureImage,
+		"pull access denied for web, repository does not exist or may require 'docker login'": model.FailureImageDenied,
+		`Head "https://ghcr.io/v2/a/web/manifests/1": denied`:                                 model.FailureImageDenied,
+		"denied: requested access to the resource is denied":                                  model.FailureImageDenied,
+		"unexpected status from HEAD request to https://r.example/v2/web: 403 Forbidden":      model.FailureImageDenied,
 		"toomanyrequests: You have reached your unauthenticated pull rate limit":              model.FailureStart,
 		`Get "https://r.example/v2/": dial tcp: lookup r.example: no such host`:               model.FailureStart,
 		`Get "https://r.example/v2/": net/http: TLS handshake timeout`:                        model.FailureStart,
@@ -69,8 +70,22 @@ func TestPullError(t *testing.T) {
 	} {
 		var failed *driver.StartError
 		if err := pullError("web:1", errors.New(text), text); !errors.As(err, &failed) || failed.Failure != want ||
-			failed.Permanent != (want == model.FailureImage) {
+			failed.Permanent != want.OfImage() {
 			t.Errorf("%s: %+v, want failure %d", text, failed, want)
+		}
+	}
+}
+
+// Docker Hub also denies an image that doesn't exist, so the message must claim neither.
+func TestDeniedPullSaysWhereToLogIn(t *testing.T) {
+	const text = "pull access denied, repository does not exist or may require 'docker login'"
+	for image, command := range map[string]string{"acme/web:1": "docker login",
+		"r.example:5000/web:1": "docker login r.example:5000"} {
+		err := withLoginHint(&driver.Config{NodeName: "m2"}, image, pullError(image, errors.New(text), text))
+		failed, _ := errors.AsType[*driver.StartError](err)
+		want := "if the name is right, run '" + command + "' on m2 as the agent's user"
+		if got := wording.Reason(failed.LogIn); got != want || strings.Contains(err.Error(), "not found") {
+			t.Errorf("got %q with advice %q, want advice %q", err, got, want)
 		}
 	}
 }

@@ -37,6 +37,9 @@ func (s *Service) Diagnose(ctx context.Context, r api.DoctorRequest) (*api.Docto
 			return nil, err
 		}
 	}
+	if !slices.Contains(r.Ignore, doctor.ImageCheck) {
+		s.images.RecheckDenials(ctx)
+	}
 	status, snapshot, _, err := s.summary(ctx, api.Query{Stale: true})
 	if err != nil {
 		return nil, err

@@ -164,6 +164,9 @@ func evaluateDeployment(s *fsm.Snapshot, row *model.Deployment, now time.Time) (
 func Assess(s *fsm.Snapshot, d *model.Deployment, now time.Time) rollout.Outcome {
 	w := rollout.Waits{Runs: s.OneOffs(d.Job), Outage: unplacedByOutage(s, d.Job), Ahead: s.ProgressAhead}
 	w.Completed = s.Completed
+	if e := s.Open(d.Job); e != nil {
+		w.Evaluating = e.Status == api.EvalPending
+	}
 	w.Release = s.ReleaseWait(s.Job(d.Job))
 	for _, run := range w.Runs {
 		if !w.Outage && !run.Job.IsConsole() {
@@ -188,7 +191,8 @@ func transitionReason(s *fsm.Snapshot, v *rollout.Outcome) api.Reason {
 	if v.Step == model.StepFail && v.Culprit != 0 {
 		if a, ok := s.AllocationStatusOf(v.Culprit); ok && a.Message != "" {
 			cause := reason.Without(a.Message, reason.Restart) // "restart in 8s" would stay there forever
-			return reason.About.New(v.Reason, reason.Limit(cause, maxQuoted))
+			quoted := reason.Limit(reason.Without(cause, reason.LogIn), maxQuoted)
+			return reason.Join(reason.About.New(v.Reason, quoted), reason.Only(cause, reason.LogIn))
 		}
 	}
 	return v.Reason

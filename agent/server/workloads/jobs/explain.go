@@ -11,6 +11,7 @@ import (
 	"cube/agent/server/workloads/deployments"
 	"cube/agent/server/workloads/scheduling"
 	"cube/api"
+	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
 	"cube/internal/model"
@@ -79,6 +80,9 @@ func causeText(snapshot *fsm.Snapshot, row *model.AllocationRow, e *api.Evaluati
 	if last, ok := snapshot.Row(row.Replaces); ok {
 		if last.Phase == api.PhaseFailed && last.Version == row.Version {
 			return wording.Reason(last.Failure.Reason(snapshot.NodeName(last.Node)))
+		}
+		if last.HandedOver() && last.Version == row.Version {
+			return wording.Reason(reason.DeniedOn.New(snapshot.NodeName(last.Node)))
 		}
 		if model.EvaluationUnrelatedTo(e, &last, row.Version) {
 			return fmt.Sprintf("update to version %d", row.Version)
