@@ -10,6 +10,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/internal/test/memnet"
+	"cube/internal/test/tier"
 )
 
 // cronScene is a cluster with two nodes and a webhook, in which the first run of the daily job "report" has begun.
@@ -92,7 +93,6 @@ func (s *cronScene) hears(prefix string, words ...string) {
 				found = found && strings.Contains(m.Text, word)
 			}
 			if found {
-				s.t.Log(m.Text)
 				return nil
 			}
 		}
@@ -102,6 +102,7 @@ func (s *cronScene) hears(prefix string, words ...string) {
 }
 
 func TestScheduledRunIsReportedAndNotRepeated(t *testing.T) {
+	tier.Slow(t)
 	for _, test := range []struct {
 		name     string
 		settings []string
@@ -144,6 +145,7 @@ func TestScheduledRunIsReportedAndNotRepeated(t *testing.T) {
 }
 
 func TestScheduledRunGetsTheRetriesThatItAsksFor(t *testing.T) {
+	tier.Slow(t)
 	const fails = "config {\nrun_for = \"1s\"\nexit_code = 3\n}"
 	for policy, tries := range map[string]int{"restart { attempts = 2 }": 3, "reschedule { attempts = 1 }": 2} {
 		withCronRun(t, []string{policy, fails}, func(s *cronScene) { s.endsAs(api.JobFailed, tries) })
