@@ -18,6 +18,7 @@ func Forecast(s *cli.Session, f *api.Forecast, what string) {
 		}
 		if !j.Changed {
 			s.Print(fmt.Sprintf("= job %q: %s\n", j.Name, cli.Printable(j.Summary)))
+			Losses(s, j.Losses) // Another repository may have the same task file.
 			continue
 		}
 		Diff(s, j.Diff, 0, " ("+cli.Printable(j.Summary)+")")
