@@ -24,8 +24,8 @@ type RunState struct {
 	Result string `json:",omitempty"`
 	// DequeuedAt is when an unfinished run left the queue. It is zero if the run never had to wait.
 	DequeuedAt time.Time `json:",omitzero"`
-	// NodeRemoved is set if an unfinished run had an instance that must not be repeated, and its record was deleted with
-	// its node. From then on, any slot without a record may already have run.
+	// NodeRemoved is set if an unfinished run had an instance that must not be repeated, and its record was deleted
+	// with its node. From then on, any slot without a record may already have run.
 	NodeRemoved bool `json:",omitempty"`
 }
 

@@ -109,7 +109,7 @@ func (s *state) rewindJobs(r rewind) {
 		times := []*time.Time{&j.SubmittedAt, &j.Run.DequeuedAt}
 		j.Launched = cloned(j.Launched)
 		if j.Launched != nil {
-			times = append(times, &j.Launched.Time)
+			times = append(times, &j.Launched.Time, &j.Launched.BlockedSince)
 		}
 		j.Scaled = cloned(j.Scaled)
 		if j.Scaled != nil {

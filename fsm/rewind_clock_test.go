@@ -44,7 +44,8 @@ var keptTimes = []string{
 	// Queued notifications.
 	"model.Notification.At", "model.Event.At", "model.TimelineEntry.Since",
 	// These are only corrected in a job's current version and its latest deployment.
-	"api.Job.SubmittedAt", "api.Launched.Time", "api.Scaling.At", "api.RunState.DequeuedAt",
+	"api.Job.SubmittedAt", "api.Launched.Time", "api.Launched.BlockedSince", "api.Scaling.At",
+	"api.RunState.DequeuedAt",
 	"model.Deployment.CreatedAt", "model.Deployment.ModifiedAt", "model.Deployment.ProgressAt",
 	"model.Deployment.Since",
 	// Backups identify their cluster by these.

@@ -68,9 +68,7 @@ func (a *State) step(event Event, p *Policy, now time.Time) {
 	case Removed:
 		a.removed(e, now)
 	case FileChanged:
-		if p == nil || !p.RunsOnce {
-			a.restartRunning(reason.FileChanged.New(e.File))
-		}
+		a.fileChanged(e.File, p)
 	case machineEvent:
 		e.apply(a, p, now)
 	case Reloaded:
@@ -93,6 +91,13 @@ func (a *State) step(event Event, p *Policy, now time.Time) {
 	a.correctStartTime(now)
 	a.updateHealth(event, p, now)
 	a.updateReload(p, now)
+}
+
+// fileChanged restarts the instance, unless it must not run twice.
+func (a *State) fileChanged(file string, p *Policy) {
+	if p == nil || !p.RunsOnce {
+		a.restartRunning(reason.FileChanged.New(file))
+	}
 }
 
 func (a *State) progressed(message api.Reason) {
