@@ -89,7 +89,19 @@ func (b *Build) copyInstructions(dir, dockerfile string) error {
 	if err != nil {
 		return fmt.Errorf("invalid %s: %w", ignoreFile, err)
 	}
-	return nil
+	return ignoreItself(filepath.Join(b.Context, ignoreFile))
+}
+
+// ignoreItself keeps an ignore file, if there is one, out of the image. For a Dockerfile outside the context, Docker's
+// legacy builder adds a random line to it, so that 'COPY . .' would give a new image each time.
+func ignoreItself(path string) error {
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return os.WriteFile(path, append(text, "\n"+ignoreFile+"\n"...), 0o644)
 }
 
 func (b *Build) copyText(from, to string) ([]byte, error) {
