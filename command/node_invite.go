@@ -67,7 +67,9 @@ func joinWithPackage(i *api.NewNodeInvitation) string {
 
 func joinByHand(i *api.NewNodeInvitation) string {
 	line := fmt.Sprintf("cube agent -%s -join %s", i.Role, strings.TrimSuffix(i.Join, ":5557"))
-	if i.Edge {
+	if i.Role == api.RoleServer { // As with the package, a server also runs tasks and takes visitors.
+		line += " -client -edge"
+	} else if i.Edge {
 		line += " -edge"
 	}
 	if i.Remaining > 1 { // The agent refuses a reusable invitation on its command line.
