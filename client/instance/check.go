@@ -101,8 +101,10 @@ func (a *State) probed(e Probed, p *Policy, now time.Time) {
 	early := a.inFirstInterval(check, e.Began)
 	c.record(check, e.Failure, starting || early)
 	// Probe more often in the first interval, unless other tasks wait for this one. A database may pass its check
-	// while it still sets itself up, and those tasks would then start too early.
-	if early && !p.HealthAwaited {
+	// while it still sets itself up, and those tasks would then start too early. One that has its data is only down
+	// for longer.
+	hadData := p.CreatedVolumes > 0 && len(a.HadVolumes) >= p.CreatedVolumes
+	if early && (!p.HealthAwaited || hadData) {
 		starting = true
 	}
 	c.began = e.Began

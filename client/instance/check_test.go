@@ -78,6 +78,21 @@ func TestStaleProbesAreIgnored(t *testing.T) {
 	}
 }
 
+// A database that others wait for is only probed early if it has nothing to set up.
+func TestAwaitedInstanceWithDataIsProbedEarly(t *testing.T) {
+	check := webCheck(func(c *api.Check) { c.Type, c.Interval, c.StartPeriod = api.CheckExec, 30*time.Second, 0 })
+	p := &Policy{Restart: api.DefaultRestart(), HealthAwaited: true, CreatedVolumes: 2, Checks: []api.Check{check}}
+	for want, volumes := range map[time.Time][]string{at(31): {"logs"}, at(2): {"logs", "data"}} {
+		a := run(0)
+		a.HadVolumes = volumes
+		a.dueChecks(p, at(1))
+		a = step(a, Probed{Key: a.Key(), Version: 1, Failure: "not ready", Began: at(1)}, p, at(1))
+		if _, wake := a.dueChecks(p, at(1)); !wake.Equal(want) {
+			t.Errorf("with the volumes %q, the next probe is at %v, want %v", volumes, wake, want)
+		}
+	}
+}
+
 // For any sequence of results, each check has at most one probe in flight, respects its interval, and always gets
 // another probe.
 func TestProbeIntervals(t *testing.T) {

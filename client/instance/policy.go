@@ -24,6 +24,7 @@ type Policy struct {
 	IsRelease        bool // it is a one-off job, but no console
 	HasData          bool // it writes to a volume or a path on this node
 	RoutesEarly      bool // see model.RoutingEarly
+	CreatedVolumes   int  // how many of its volumes a node creates if it lacks them
 	Checks           []api.Check
 	DefaultChecks    bool          // Checks comes from api.Task.DefaultChecks.
 	MinHealthy       time.Duration // see api.Update and api.Task.Move
@@ -68,6 +69,11 @@ func NewPolicy(j *api.Job, t *api.Task, moved bool) *Policy {
 		p.MinHealthy, _ = t.MigrateTimes()
 	}
 	p.HasData = writesTo(t.Volumes) || len(t.WrittenHostPaths()) > 0
+	for _, v := range t.Volumes {
+		if v.CreatesIfMissing() {
+			p.CreatedVolumes++
+		}
+	}
 	p.IsRelease = j.OneOff != nil && !j.IsConsole()
 	p.MayComplete = j.MayComplete(t)
 	p.HasDependencies = len(t.DependsOn) > 0
