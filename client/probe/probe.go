@@ -297,6 +297,9 @@ func (p *Prober) portDiagnosis(r *runner.Loop, a *instance.Allocation, label str
 	tcp := &api.Check{Type: api.CheckTCP, Port: label, Timeout: api.DefaultCheckTimeout}
 	target := p.probeTarget(r, a, tcp)
 	connects := func() bool { return p.connect(running, tcp, target) == "" }
+	// A web server doesn't mind a few empty connections at its start.
+	routed := slices.ContainsFunc(r.Task(a).Routes, func(route api.Route) bool { return route.Port == label })
+	tryIPv6 := routed && a.Status().Health != api.HealthHealthy
 	return func() (api.Reason, bool) {
 		if lister == nil || i < 0 {
 			return "", false
@@ -307,15 +310,15 @@ func (p *Prober) portDiagnosis(r *runner.Loop, a *instance.Allocation, label str
 		if err != nil {
 			return "", false
 		}
-		return portProblem(sockets, ports[i], ports, p.cfg.Node.Describe().PortAddress(), connects), true
+		return portProblem(sockets, ports[i], ports, p.cfg.Node.Describe().PortAddress(), tryIPv6, connects), true
 	}
 }
 
 // portProblem returns why the wanted port can't be reached at the node's address, or "" if it can.
 //
 // If the program listens on only one of its addresses, the sockets don't show whether the node's port leads there. Only
-// then does portProblem call connects, which tries it.
-func portProblem(s driver.Sockets, wanted api.PortBinding, all []api.PortBinding, node string,
+// then does portProblem call connects, which tries it. With tryIPv6, the same goes for [::], which may refuse IPv4.
+func portProblem(s driver.Sockets, wanted api.PortBinding, all []api.PortBinding, node string, tryIPv6 bool,
 	connects func() bool) api.Reason {
 	number := func(b api.PortBinding) int {
 		if s.OnHost {
@@ -336,6 +339,8 @@ func portProblem(s driver.Sockets, wanted api.PortBinding, all []api.PortBinding
 			if !slices.ContainsFunc(all, func(b api.PortBinding) bool { return number(b) == port }) {
 				others = append(others, local.String())
 			}
+		case tryIPv6 && local.Addr() == netip.IPv6Unspecified():
+			single = cmp.Or(single, local)
 		case local.Addr().Unmap().IsUnspecified(), s.OnHost && local.Addr().String() == node:
 			return ""
 		default:

@@ -17,6 +17,7 @@ func TestPortProblem(t *testing.T) {
 	for _, c := range []struct {
 		sockets   string
 		onHost    bool
+		tryIPv6   bool
 		connects  bool
 		want      string
 		elsewhere bool
@@ -29,6 +30,10 @@ func TestPortProblem(t *testing.T) {
 			want: "listens on 172.27.1.5:8080, which can't be reached from outside. Make it listen on 0.0.0.0:8080"},
 		{sockets: "10.0.0.5:20001", onHost: true, elsewhere: true,
 			want: "listens on 10.0.0.5:20001, which can't be reached from outside. Make it listen on 0.0.0.0:20001"},
+		{sockets: "[::]:8080", tryIPv6: true, connects: true},
+		{sockets: "0.0.0.0:8080 [::]:8080", tryIPv6: true},
+		{sockets: "[::]:8080", tryIPv6: true, elsewhere: true,
+			want: "listens on [::]:8080, which can't be reached from outside. Make it listen on 0.0.0.0:8080"},
 		{want: "nothing listens on port 8080"},
 		{sockets: "0.0.0.0:4369", want: "nothing listens on port 8080"},
 		{sockets: "127.0.0.1:3000", want: "listens on 127.0.0.1:3000, but the port block says 8080", elsewhere: true},
@@ -39,7 +44,7 @@ func TestPortProblem(t *testing.T) {
 		for text := range strings.FieldsSeq(c.sockets) {
 			s.Addresses = append(s.Addresses, netip.MustParseAddrPort(text))
 		}
-		problem := portProblem(s, ports[0], ports, "127.0.0.1", func() bool { return c.connects })
+		problem := portProblem(s, ports[0], ports, "127.0.0.1", c.tryIPv6, func() bool { return c.connects })
 		if got := wording.Reason(problem); got != c.want {
 			t.Errorf("%q: got %q, want %q", c.sockets, got, c.want)
 		}
