@@ -48,21 +48,12 @@ func unsetIn(text string, lookup template.Mapping, expand func(string, template.
 func (u *unsetVariables) noteText(text string, lookup template.Mapping) {
 	expand := func(text string, lookup template.Mapping) { _, _ = template.Substitute(text, lookup) }
 	for _, name := range unsetIn(text, lookup, expand) {
-		if isMeantAsVariable(text, name) {
+		if strings.Contains(text, "${"+name+"}") { // Without braces, even $HOME may be a password.
 			u.names[name] = true
 		} else {
 			u.texts[text] = true
 		}
 	}
-}
-
-// isMeantAsVariable reports whether a name is written as ${name}, or as a word of its own in capitals, such as $HOME.
-func isMeantAsVariable(text, name string) bool {
-	if strings.Contains(text, "${"+name+"}") {
-		return true
-	}
-	ownWord := regexp.MustCompile(`(^|^[\w.-]+=|\s)["']?\$` + regexp.QuoteMeta(name) + `($|[\s"'/:])`)
-	return name == strings.ToUpper(name) && ownWord.MatchString(text)
 }
 
 // notePlace notes a value with a name that must not be shown. escape says how to write a plain $ there.

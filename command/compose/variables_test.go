@@ -43,9 +43,9 @@ func TestWarningsAreThoseOfComposeWithoutSecrets(t *testing.T) {
 	for _, c := range [][2]string{
 		{env("- A"), ""},
 		{env("A: $EMPTY ${EMPTY?} $$hush ${B:-x} ${B-x} ${B:+$C} ${SET:-$C}"), ""},
-		{env("A: ${B:-x} $B"), "not set, and so empty: B"},
+		{env("A: ${B:-x} ${B}"), "not set, and so empty: B"},
 		{env("A: ${B:-${c}}"), "not set, and so empty: c"},
-		{env("- A=$B"), "not set, and so empty: B"},
+		{env("- A=$HUSH"), "compose.yaml:5: services.web.environment.A uses"},
 		{env("A: pa$hush"), "compose.yaml:5: services.web.environment.A uses a variable that is not set"},
 		{env("- A=$2y$10$HUSH"), "compose.yaml:5: services.web.environment.A uses"},
 		{web + "-- .env --\n# $a\nKEY='a\n$hush'\n\nexport PW=pa$hush", ".env:5: PW uses a variable that is not set"},
