@@ -52,6 +52,7 @@ type BuiltImage struct {
 	Digest       string
 	Architecture string
 	Volumes      []string     `json:",omitempty"` // the image's VOLUMEs, for a plan
+	Ports        []string     `json:",omitempty"` // the ports that it EXPOSEs, likewise
 	Seed         string       `json:",omitempty"` // for a seed, in place of Task: the volume's name without its owner
 	File         string       `json:",omitempty"` // see Seed.File
 	SecretFiles  []SecretFile `json:",omitempty"`

@@ -69,6 +69,7 @@ func taskName(t *Task) string {
 func (t *Task) canonicalize() {
 	t.Scale = t.Scale.canonical()
 	t.canonicalizePorts()
+	slices.Sort(t.Aliases)
 	t.canonicalizeRoutes()
 	t.canonicalizeExposes()
 	if t.Drain != nil && *t.Drain == DefaultDrain {

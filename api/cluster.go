@@ -141,6 +141,8 @@ type Registered struct {
 	PreviewChanges []string `json:",omitempty"`
 	// NewVolumes lists the volumes that Cube will create.
 	NewVolumes []NewVolume `json:",omitempty"`
+	// Downtime is the Forecast.Downtime of a submission.
+	Downtime string `json:",omitempty"`
 }
 
 // RegisteredJob is the result for a single job in a submission.

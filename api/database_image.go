@@ -8,16 +8,18 @@ import (
 // ImageFacts is what Cube reads from an image's configuration.
 type ImageFacts struct {
 	Volumes  []string `json:",omitempty"` // its VOLUMEs; see ImageVolumePaths
+	Ports    []string `json:",omitempty"` // see ImagePortNames
 	Database bool     `json:",omitempty"` // it sets a variable of an official database image
 }
 
-// FactsOfImage takes the fields Volumes and Env of an image's configuration.
-func FactsOfImage(volumes map[string]struct{}, env []string) *ImageFacts {
+// FactsOfImage takes the fields Volumes, ExposedPorts and Env of an image's configuration.
+func FactsOfImage(volumes, ports map[string]struct{}, env []string) *ImageFacts {
 	ofDatabase := func(entry string) bool {
 		name, _, _ := strings.Cut(entry, "=")
 		return slices.Contains(serverVariables(), name) || slices.Contains(passwordVariables(), name)
 	}
-	return &ImageFacts{Volumes: ImageVolumePaths(volumes), Database: slices.ContainsFunc(env, ofDatabase)}
+	return &ImageFacts{Volumes: ImageVolumePaths(volumes), Ports: ImagePortNames(sortedKeys(ports)),
+		Database: slices.ContainsFunc(env, ofDatabase)}
 }
 
 // serverVariables lists variables that the official database images set, and that their clients don't need. The list is

@@ -18,7 +18,7 @@ func TestMarkDatabases(t *testing.T) {
 	j := &Job{Tasks: []*Task{official, archived, task("unofficial", "mysql:own", "MYSQL_PASSWORD"),
 		task("client", "shop:1", "POSTGRES_PASSWORD"), task("worker", "blog:1", "MYSQL_PASSWORD"),
 		task("files", "files:1", "TZ")}}
-	facts := FactsOfImage(nil, []string{"PATH=/bin", "PGDATA=/var/lib/postgresql/18/docker"})
+	facts := FactsOfImage(nil, nil, []string{"PATH=/bin", "PGDATA=/var/lib/postgresql/18/docker"})
 	MarkDatabases([]*Job{j, {Tasks: []*Task{site}}}, map[*Task]bool{official: facts.Database})
 	if want := []string{"official", "archived", "unofficial"}; !slices.Equal(j.Databases, want) {
 		t.Errorf("got the databases %q, want %q", j.Databases, want)

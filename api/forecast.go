@@ -13,6 +13,36 @@ type Forecast struct {
 	Orphans []string `json:",omitempty"`
 	// PreviewChanges says how a preview differs from its files.
 	PreviewChanges []string `json:",omitempty"`
+	// Downtime says in one line what visitors would notice. It is empty for an ordinary rolling update.
+	Downtime    string       `json:",omitempty"`
+	RawDowntime []Disruption `json:"-"` // what Downtime is rendered from
+	Deadlock    *Deadlock    `json:"-"` // the servers refuse a submission that has one
+}
+
+// Disruption is an effect of a submission that can fail visitors' requests.
+type Disruption struct {
+	Kind      DisruptionKind
+	Job, Task string
+	Site      string // a route or a port, such as "example.com/shop" or "port 8080"; "" if only other tasks call Task
+}
+
+// DisruptionKind says what happens to a site, or to a task that others call.
+type DisruptionKind uint8
+
+const (
+	DisruptionRestart DisruptionKind = iota // its instances stop before the new ones can take over
+	DisruptionMove                          // the site leads to a task or port that doesn't run yet
+	DisruptionEnd                           // nothing takes its place
+)
+
+// Deadlock is a submission that would fit in the end, but can't get there: its new instances wait for something that
+// only the same submission would free.
+type Deadlock struct {
+	Job     string
+	Holder  string      // the task whose old instances are in the way
+	Blocked Explanation // of the task that needs what they have
+	Release bool        // it is that task's release step which can't be placed
+	Count   int         // a count of Holder that gets out of the way
 }
 
 // Changes reports whether the submission would change anything.

@@ -59,7 +59,8 @@ type Job struct {
 	Parameterized *Parameterized `json:",omitempty"` // nil unless the job runs on dispatch
 
 	Together bool `json:",omitempty"` // all instances run on one node, and share networks
-	// AutoVolumes gives each VOLUME that a task doesn't declare a volume with PerInstance, as Compose does.
+	// AutoVolumes gives each VOLUME that a task doesn't declare a volume with PerInstance, as Compose does. Without
+	// Together, each port that an image EXPOSEs is also opened to the job's own tasks.
 	AutoVolumes bool `json:",omitempty"`
 
 	Version           uint64      // Version is incremented on every change. Purging the job does not reset it.
@@ -96,6 +97,8 @@ type Job struct {
 	Unreleased []string `json:",omitempty"`
 	// Holds lists the tasks that wait for the release step of another task.
 	Holds []ReleaseHold `json:",omitempty"`
+	// KeptCounts has the counts that tasks keep while they wait for a release step, by task, if their Count differs.
+	KeptCounts map[string]int `json:",omitempty"`
 	// NoRevertTo lists the earlier versions that the user who submitted this version could not run without another
 	// permission or consent. A failed deployment is never reverted to them.
 	NoRevertTo []uint64 `json:",omitempty"`
@@ -104,6 +107,8 @@ type Job struct {
 	DataPasswords []string `json:",omitempty"`
 	// Databases lists the tasks that were known to be databases when the job was submitted. See Downgrades.
 	Databases []string `json:",omitempty"`
+	// Callees lists the tasks that other tasks seem to call while they serve a visitor; see FindCallees.
+	Callees []string `json:",omitempty"`
 	// DataImages has an entry for each task with data that has been healthy. Only the current version's is up to date.
 	DataImages map[string]DataImage `json:",omitempty"`
 	// NoHost is set if this version's submitter lacked CapHost. In that case, the job can only use volumes
@@ -128,11 +133,18 @@ func (j *Job) Task(name string) *Task {
 	return nil
 }
 
-// Slots returns the maximum number of instances of t: the task's count, or MaxTaskInstances if the job runs on every
-// node.
+// Slots returns the maximum number of instances of t: its CountOf, or MaxTaskInstances if the job runs on every node.
 func (j *Job) Slots(t *Task) int {
 	if j.Type.EveryNode() {
 		return MaxTaskInstances
+	}
+	return j.CountOf(t)
+}
+
+// CountOf returns how many instances t should have now. That is its Count, except while it waits for a release step.
+func (j *Job) CountOf(t *Task) int {
+	if kept, ok := j.KeptCounts[t.Name]; ok {
+		return kept
 	}
 	return t.Count
 }

@@ -171,6 +171,11 @@ func (j *Job) validateTaskTogether(t *Task, seen *networkClaims) error {
 	if err := j.validateNetworkOwner(t); err != nil {
 		return err
 	}
+	if j.Together || j.AutoVolumes {
+		if err := t.validateSharedFiles(); err != nil {
+			return err
+		}
+	}
 	if j.Together {
 		if err := t.validateOnOneNode(); err != nil {
 			return err
@@ -191,19 +196,29 @@ func (j *Job) validateTaskTogether(t *Task, seen *networkClaims) error {
 	return nil
 }
 
+// overlaps reports whether the task can have several instances at a time.
+func (t *Task) overlaps() bool {
+	several := t.Count > 1 || t.Scale != nil
+	overlapInUpdates := t.Update.Canary != 0 || t.Update.Order == OrderStartFirst
+	return several || overlapInUpdates
+}
+
+// validateSharedFiles is for jobs in which all instances of a task see the same volumes, as under Compose.
+func (t *Task) validateSharedFiles() error {
+	for _, v := range t.Mounts() {
+		if t.overlaps() && v.OneWriter() && !v.PerInstance {
+			return errorAt("", `several instances would write to the files at %s, which corrupts a database. If the program is made for that, set access = "multi-writer", or in a Compose file x-cube: {multi_writer: [%[1]s]}`, v.Destination)
+		}
+	}
+	return nil
+}
+
 func (t *Task) validateOnOneNode() error {
 	if t.Disconnect.Tolerated() && t.Disconnect.Replace {
 		return errorAt("disconnect", "a job that runs together can't replace one disconnected task: set replace = false")
 	}
-	several := t.Count > 1 || t.Scale != nil
-	overlapInUpdates := t.Update.Canary != 0 || t.Update.Order == OrderStartFirst
-	if !several && !overlapInUpdates {
+	if !t.overlaps() {
 		return nil
-	}
-	for _, v := range t.Mounts() {
-		if v.OneWriter() && !v.PerInstance {
-			return errorAt("", `several instances would write to the files at %s, which corrupts a database. If the program is made for that, set access = "multi-writer", or in a Compose file x-cube: {multi_writer: [%[1]s]}`, v.Destination)
-		}
 	}
 	var exclusive string
 	switch {

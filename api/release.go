@@ -114,6 +114,14 @@ func (t *Task) validateRelease(kind JobType) error {
 	return inBlock("resources", c.Resources.validate(t.Driver))
 }
 
+// ReleaseStops reports whether an instance of the given task, in any version, has to stop for t's release step.
+func (t *Task) ReleaseStops(running *Task) bool {
+	return slices.ContainsFunc(t.Mounts(), func(v VolumeRequest) bool {
+		secondWriter := v.OneWriter() && running.Name == t.Name && running.Writes(v.Source)
+		return slices.Contains(t.Release.Volumes, v.Name) && (secondWriter || running.Excludes(v))
+	})
+}
+
 // sameRelease reports whether two versions of a task have the same code and release step. The values of secrets and
 // sensitive variables don't count.
 func sameRelease(a, b *Task) bool {
@@ -168,6 +176,7 @@ func (j *Job) Released(t *Task) *Job {
 			next.Unreleased = append(next.Unreleased, name)
 		}
 	}
+	next.dropKeptCounts(next.isReleased)
 	return &next
 }
 

@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 )
 
@@ -69,6 +70,43 @@ func (j *Job) HeldBy(task string) string {
 // Held reports whether any task waits for a release step.
 func (j *Job) Held() bool { return len(j.Unreleased)+len(j.Holds) > 0 }
 
+// WaitsForRelease reports whether the task or one of its dependencies is held by a release step.
+func (j *Job) WaitsForRelease(task string) bool {
+	return j.Held() && slices.ContainsFunc(j.WithDependencies(task), func(name string) bool {
+		return j.HeldBy(name) != ""
+	})
+}
+
+// CountsToKeep returns the value of KeptCounts for a new version, whose Unreleased and Holds must be set. current is
+// the version that it replaces, or nil.
+func (j *Job) CountsToKeep(current *Job) (counts map[string]int) {
+	if current == nil || current.Stopped || j.Type != JobService {
+		return nil
+	}
+	for _, t := range j.Tasks {
+		old := current.Task(t.Name)
+		if old == nil || current.CountOf(old) == t.Count || !j.WaitsForRelease(t.Name) {
+			continue
+		}
+		if counts == nil {
+			counts = map[string]int{}
+		}
+		counts[t.Name] = current.CountOf(old)
+	}
+	return counts
+}
+
+// dropKeptCounts lets the Count of the matching tasks apply. j must be a copy. It may share its map with the original.
+func (j *Job) dropKeptCounts(matches func(task string) bool) {
+	j.KeptCounts = maps.Clone(j.KeptCounts)
+	maps.DeleteFunc(j.KeptCounts, func(task string, _ int) bool { return matches(task) })
+	if len(j.KeptCounts) == 0 {
+		j.KeptCounts = nil
+	}
+}
+
+func (j *Job) isReleased(task string) bool { return !j.WaitsForRelease(task) }
+
 // MaxReleaseSteps limits the release blocks in a submission, because each can hold every other task.
 const MaxReleaseSteps = 100
 
@@ -88,15 +126,18 @@ func CheckReleaseSteps(jobs []*Job) error {
 	return nil
 }
 
-// WithReleaseHolds returns copies of the jobs of one submission, with their Holds. The function versions returns a
-// job's stored versions, newest first.
+// WithReleaseHolds returns copies of the jobs of one submission, with their Unreleased and Holds. The function
+// versions returns a job's stored versions, newest first.
 //
 // A task doesn't wait for code that it may already run. Nor does it wait if one of its job's steps depends on it.
 func WithReleaseHolds(jobs []*Job, versions func(job string) []*Job) []*Job {
 	var steps []ReleaseHold
 	needed := map[*Job][]string{}
-	for _, j := range jobs {
-		for _, name := range j.PendingReleases(versions(j.Name)) {
+	out := make([]*Job, len(jobs))
+	for i, j := range jobs {
+		out[i] = new(*j)
+		out[i].Unreleased = j.PendingReleases(versions(j.Name))
+		for _, name := range out[i].Unreleased {
 			dependencies := j.WithDependencies(name)[1:] // The first element is the task itself.
 			needed[j] = append(needed[j], dependencies...)
 			for _, code := range j.Task(name).Code() {
@@ -104,9 +145,7 @@ func WithReleaseHolds(jobs []*Job, versions func(job string) []*Job) []*Job {
 			}
 		}
 	}
-	out := make([]*Job, len(jobs))
 	for i, j := range jobs {
-		out[i] = new(*j)
 		out[i].Holds = nil
 		all := withEarlierSteps(steps, j, jobs, versions)
 		for _, t := range j.Tasks {
@@ -189,5 +228,6 @@ func (j *Job) WithoutHolds(owner *Job, t *Task) *Job {
 	next := *j
 	remaining := slices.DeleteFunc(slices.Clone(j.Holds), ends)
 	next.Holds = append([]ReleaseHold(nil), remaining...) // nil if none remain
+	next.dropKeptCounts(next.isReleased)
 	return &next
 }

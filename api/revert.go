@@ -26,6 +26,7 @@ type RevertPlan struct {
 	Jobs       []JobRevert // the named job comes first; never nil
 	CheckIndex uint64      // for RevertRequest.CheckIndex
 	Warnings   []Problem   `json:",omitempty"` // includes the jobs and tasks that stay as they are
+	Downtime   string      `json:",omitempty"` // see Forecast.Downtime
 }
 
 // JobRevert is one job's part of a RevertPlan.

@@ -281,16 +281,23 @@ func (j *Job) CheckScale(task string, count int) (int, error) {
 	if err := j.checkOneWriter(j.Tasks[index], count); err != nil {
 		return 0, err
 	}
-	if !j.Together || count <= j.Tasks[index].Count {
+	if count <= j.Tasks[index].Count {
 		return index, nil
 	}
-	scaled := *j.Tasks[index]
-	scaled.Count = count
-	next := *j
-	next.Tasks = slices.Clone(j.Tasks)
-	next.Tasks[index] = &scaled
-	if err := next.validateTogether(); err != nil {
+	if err := j.WithCount(index, count).validateTogether(); err != nil {
 		return 0, Errorf(CodeInvalid, "%w", err)
 	}
 	return index, nil
+}
+
+// WithCount returns a copy of j in which the task at the index is scaled. The count applies at once, even if the task
+// waits for a release step.
+func (j *Job) WithCount(index, count int) *Job {
+	task := *j.Tasks[index]
+	task.Count = count
+	scaled := *j
+	scaled.Tasks = slices.Clone(j.Tasks)
+	scaled.Tasks[index] = &task
+	scaled.dropKeptCounts(func(name string) bool { return name == task.Name })
+	return &scaled
 }

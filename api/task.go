@@ -42,6 +42,9 @@ type Task struct {
 
 	// ImageVolumes has the VOLUMEs of the image, sorted. The servers set it at submission, if they can read the image.
 	ImageVolumes []string `json:",omitempty"`
+	// ImagePorts has the ports that the image EXPOSEs, such as "5432/tcp". The servers set it like ImageVolumes, but
+	// only with Job.AutoVolumes.
+	ImagePorts []string `json:",omitempty"`
 
 	// Pull says whether a submission follows a tag that has moved: PullAlways, PullMissing, PullNever, or "" to
 	// follow it unless the task has data.
@@ -69,6 +72,7 @@ type Task struct {
 	Metadata      bool `json:",omitempty"` // the containers may use the cloud's metadata service
 
 	Networks []JobNetwork `json:",omitempty"` // sorted by name; only in a job that runs together
+	Aliases  []string     `json:",omitempty"` // further names within the job, sorted; only in other jobs
 
 	Scale *Scale `json:",omitempty"` // optional autoscaling policy, which then controls Count
 

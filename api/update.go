@@ -236,6 +236,8 @@ func (t *Task) instance() *Task {
 	c.Parallel = 0
 	c.Pull = ""
 	c.ImageVolumes = nil
+	c.ImagePorts = nil
+	c.Aliases = nil
 	c.Scale = nil
 	c.Constraints = nil
 	c.Affinities = nil

@@ -42,6 +42,9 @@ func (j *Job) validateTaskInCompleteJob(t *Task) error {
 	if err := j.validateVariables(t); err != nil {
 		return err
 	}
+	if err := j.validateAliases(t); err != nil {
+		return err
+	}
 	return j.validateWriterPerTask(t)
 }
 

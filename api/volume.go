@@ -89,8 +89,8 @@ const (
 	AccessSingleWriter = "single-writer" // no other instance can write
 	AccessMultiWriter  = "multi-writer"  // other instances with this mode can write as well
 	AccessMultiReader  = "multi-reader"  // read-only access
-	// AccessWriterPerTask lets other tasks write as well, but no other instance of the same task. It is for the
-	// requests of a job that runs together, whose node keeps those instances apart.
+	// AccessWriterPerTask lets other tasks write as well, but no other instance of the same task. It is for a
+	// Compose project or a job that runs together. The volume's node keeps those instances apart.
 	AccessWriterPerTask = "writer-per-task"
 )
 
@@ -106,6 +106,15 @@ func (r *VolumeRequest) Reads() bool { return r.Access == AccessMultiReader }
 // of the same task.
 func (r *VolumeRequest) OneWriter() bool {
 	return r.Access == AccessSingleWriter || r.Access == AccessWriterPerTask
+}
+
+// Excludes reports whether an instance of t has a volume in a way that keeps the request from writing to it.
+func (t *Task) Excludes(r VolumeRequest) bool {
+	return !r.Reads() && slices.ContainsFunc(t.Mounts(), func(held VolumeRequest) bool {
+		var users VolumeUsers
+		users.Add(held.Access)
+		return held.Source == r.Source && !users.Allows(r.Access)
+	})
 }
 
 func (r *VolumeRequest) sameSource(o VolumeRequest) bool { return r.Source == o.Source }
@@ -151,6 +160,25 @@ func (j *Job) Uses(volume string) bool {
 // Writes reports whether the task has write access to the volume.
 func (t *Task) Writes(volume string) bool {
 	return slices.ContainsFunc(t.Volumes, func(r VolumeRequest) bool { return r.Source == volume && !r.Reads() })
+}
+
+// LinkedVolumes returns the job's own volumes that must be on one node with the given one, because a task mounts both,
+// or because of a chain of such tasks. The first element is the volume itself.
+func (j *Job) LinkedVolumes(volume string) []string {
+	linked := []string{volume}
+	for i := 0; i < len(linked); i++ {
+		for _, t := range j.Tasks {
+			if !t.Uses(linked[i]) {
+				continue
+			}
+			for _, r := range t.Volumes {
+				if r.Kind == VolumeOwn && !slices.Contains(linked, r.Source) {
+					linked = append(linked, r.Source)
+				}
+			}
+		}
+	}
+	return linked
 }
 
 // VolumeUsers counts the instances that are using a volume.

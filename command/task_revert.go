@@ -114,4 +114,7 @@ func printRevertPlan(s *cli.Session, plan *api.RevertPlan) {
 		show.Diff(s, j.Diff, 0, " ("+cli.Printable(note)+")")
 	}
 	s.PrintWarnings(plan.Warnings)
+	if plan.Downtime != "" {
+		fmt.Fprintln(s.Stderr, cli.Printable(plan.Downtime))
+	}
 }

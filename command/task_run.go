@@ -88,6 +88,9 @@ func followRun(ctx context.Context, s *cli.Session, cluster api.Cluster, o *wait
 	show.Preview(s, r.PreviewChanges)
 	show.NewVolumes(s, r.NewVolumes)
 	s.PrintWarnings(r.Warnings)
+	if r.Downtime != "" {
+		fmt.Fprintln(s.Stderr, cli.Printable(r.Downtime))
+	}
 	if !prunes {
 		printOrphans(s, r.Orphans)
 	}

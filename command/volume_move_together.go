@@ -61,7 +61,7 @@ func checkDestination(all []*api.VolumeView, to string, names []string) error {
 	return nil
 }
 
-// checkWholeJobs returns an error if a job that runs together would end up with its volumes on different nodes.
+// checkWholeJobs returns an error if volumes that a job needs on one node would end up on different nodes.
 func checkWholeJobs(ctx context.Context, cluster api.Cluster, all []*api.VolumeView, r api.VolumeMoveRequest,
 	names []string) error {
 	moved, left := map[string]bool{}, map[string][]string{} // by job
@@ -90,15 +90,32 @@ func checkWholeJobs(ctx context.Context, cluster api.Cluster, all []*api.VolumeV
 		if err != nil && api.CodeOf(err) != api.CodeNotFound {
 			return err
 		}
-		if err == nil && j.Job.Together {
-			if err := checkDestination(all, r.To, left[name]); err != nil {
-				return err
-			}
-			allNames := strings.Join(slices.Concat(names, left[name]), " ")
-			return api.Errorf(api.CodeConflict, "job %s runs together on one node. To move all of its volumes, run 'cube volume move -to %s %s'", name, r.To, allNames)
+		if err != nil {
+			continue
+		}
+		if err := checkJobFollows(j.Job, all, r.To, names, left[name]); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// checkJobFollows returns an error if the job needs one of the volumes in left beside those that are moved.
+func checkJobFollows(j *api.Job, all []*api.VolumeView, to string, moved, left []string) error {
+	why := "job %s runs together on one node. To move all of its volumes"
+	if !j.Together {
+		why = "tasks of job %s share these volumes. To move them together"
+		moves := func(volume string) bool { return slices.Contains(moved, volume) }
+		left = slices.DeleteFunc(left, func(v string) bool { return !slices.ContainsFunc(j.LinkedVolumes(v), moves) })
+	}
+	if len(left) == 0 {
+		return nil
+	}
+	if err := checkDestination(all, to, left); err != nil {
+		return err
+	}
+	return api.Errorf(api.CodeConflict, why+", run 'cube volume move -to %s %s'", j.Name, to,
+		strings.Join(slices.Concat(moved, left), " "))
 }
 
 // checkNoneLeftBehind returns an error if any allocation being moved writes to a volume that is not part of the move.

@@ -103,7 +103,7 @@ func (t *tables) desired(j *api.Job, sum *counters) (n int) {
 	}
 	if !j.Type.EveryNode() {
 		for _, task := range j.Tasks {
-			n += task.Count
+			n += j.CountOf(task)
 		}
 		return n
 	}

@@ -31,6 +31,16 @@ func (j *job) version(number uint64) *version {
 	return nil
 }
 
+// taskHandle returns the handle of a task that one of the retained versions has.
+func (j *job) taskHandle(name string) (handle uint32, ok bool) {
+	for _, v := range j.versions {
+		if i := slices.IndexFunc(v.job.Tasks, func(t *api.Task) bool { return t.Name == name }); i >= 0 {
+			return v.handles[i], true
+		}
+	}
+	return 0, false
+}
+
 // count returns the number of slots that a task has in this version.
 func (v *version) count(task uint32) uint32 {
 	if i := v.task(task); i >= 0 {

@@ -120,10 +120,16 @@ func (s *state) lendVolumes(parent, child *api.Job, yields func(*allocation, api
 	})
 	var busy []string // the names of the mounts that an instance keeps writing to
 	for _, v := range task.Mounts() {
-		if !v.OneWriter() {
+		var writer *allocation
+		if v.OneWriter() {
+			writer = s.writerAmong(instances, v)
+		}
+		if writer == nil && !o.Console {
+			writer = s.instanceExcluding(parent.Name, v)
+		}
+		if writer == nil && !v.OneWriter() {
 			continue
 		}
-		writer := s.writerAmong(instances, v)
 		switch {
 		case taken || (writer != nil && !yields(writer, v)):
 			busy = append(busy, v.Name)
@@ -131,7 +137,7 @@ func (s *state) lendVolumes(parent, child *api.Job, yields func(*allocation, api
 			o.Exclusive = true
 		}
 	}
-	if !o.Exclusive { // Otherwise, the instance is stopped anyway.
+	if !o.Exclusive { // Otherwise, the instances are stopped anyway.
 		o.ReadOnly = busy
 		makeReadOnly(task.Volumes, busy)
 		makeReadOnly(task.SharedMounts, busy)
@@ -156,6 +162,18 @@ func (t *tables) writerAmong(instances []allocation, v api.VolumeRequest) *alloc
 		}
 	}
 	return nil
+}
+
+// instanceExcluding returns an instance of the job that keeps the request from writing and is not being stopped, or
+// nil. It finds what an earlier version does with a volume of a release step, in any task and slot.
+func (t *tables) instanceExcluding(job string, v api.VolumeRequest) (found *allocation) {
+	t.eachOfJob(t.jobs.get(job).handle, func(a allocation) bool {
+		if a.wanted() && t.taskOf(&a).ForSlot(a.slot).Excludes(v) {
+			found = &a
+		}
+		return found == nil
+	})
+	return found
 }
 
 // pinToData constrains a one-off job to the node that has its slot's data, unless the job's own bindings already keep

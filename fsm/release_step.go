@@ -112,6 +112,7 @@ func errHeld(j *api.Job) error {
 }
 
 func (s *state) continueAfterRelease(row *job) {
+	s.recount(row) // The new counts apply from now on.
 	if d := s.deployments.Newest(row.name); d != nil {
 		s.continueDeployment(d)
 	}

@@ -6,6 +6,7 @@ import (
 	"cube/api"
 	"cube/api/brief"
 	"cube/api/reason"
+	"cube/fsm/launch"
 	"cube/internal/model"
 )
 
@@ -33,6 +34,9 @@ func (b *RestartJob) apply(s *state, who string) Result {
 		return refused(s.index, err)
 	}
 	if err := checkRestartAfter(s.deployments.Newest(row.name)); err != nil {
+		return refused(s.index, err)
+	}
+	if err := s.checkRestartOverlap(old); err != nil {
 		return refused(s.index, err)
 	}
 	completed, err := s.checkRestartSelection(row, b.Task, slots)
@@ -68,6 +72,18 @@ func checkRestartAfter(d *model.Deployment) error {
 	case d.Status == api.DeploymentFailed && reason.Has(d.Reason, reason.MoreErrors):
 		return api.Errorf(api.CodeConflict,
 			"version %d of job %.80q failed too many requests, and a restart would roll it out. Go back with 'cube task revert %[2]s', or try it again with 'cube deployment resume %[2]s'", d.Version, d.Job)
+	}
+	return nil
+}
+
+// checkRestartOverlap refuses to repeat a run of a periodic job beside another, unless the job allows that.
+func (t *tables) checkRestartOverlap(run *api.Job) error {
+	parent := t.currentJob(run.Parent)
+	if parent == nil || parent.Periodic == nil || parent.Periodic.AllowsOverlap() {
+		return nil
+	}
+	if other := t.jobs.launches.First(parent.Name, launch.Active); other != "" && other != run.Name {
+		return api.Errorf(api.CodeConflict, "runs of job %.80q must not overlap, and %s has not finished. Wait for it, or stop it", parent.Name, other)
 	}
 	return nil
 }

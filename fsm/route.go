@@ -36,7 +36,7 @@ func routeRowOf(j *job) routeRow {
 		return row
 	}
 	for _, t := range spec.Tasks {
-		scaledToZero := t.Count == 0 && !spec.Type.EveryNode()
+		scaledToZero := spec.Slots(t) == 0
 		if scaledToZero && len(t.Routes) > 0 {
 			row.scaledToZero = append(row.scaledToZero, t.Name)
 		}

@@ -64,7 +64,7 @@ func (j *job) shouldServe(route string) bool {
 		if c.Name != route {
 			return false
 		}
-		if current.Task(c.Task).Count <= 0 && !current.Type.EveryNode() {
+		if current.Slots(current.Task(c.Task)) == 0 {
 			return false // The task is scaled to zero.
 		}
 		return !slices.ContainsFunc(j.maintenance, func(m maintenance) bool { return m.Host == c.Host })
@@ -106,7 +106,7 @@ func (s *state) siteIsDown(j *api.Job) bool {
 		})
 	}
 	return slices.ContainsFunc(j.Tasks, func(t *api.Task) bool {
-		if len(t.Routes) == 0 || t.Count == 0 {
+		if len(t.Routes) == 0 || j.CountOf(t) == 0 {
 			return false
 		}
 		healthy := false

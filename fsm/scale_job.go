@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"slices"
 	"time"
 
 	"cube/api"
@@ -35,23 +34,22 @@ func (b *ScaleJob) apply(s *state, who string) Result {
 	}
 	r := s.done()
 	before := old.Tasks[pos]
-	if before.Count == b.Count {
+	had := old.CountOf(before)
+	if had == b.Count && before.Count == b.Count {
 		r.Registered = []RegisteredJob{{Name: old.Name, Version: old.Version, Evaluation: s.counters(row.handle).open}}
 		return r
 	}
-	scaled, task := *old, *before
-	task.Count = b.Count
-	scaled.Tasks = slices.Clone(old.Tasks)
-	what := reason.Scaled.New(task.Name, before.Count, b.Count, "")
+	what := reason.Scaled.New(before.Name, had, b.Count, "")
 	if b.Why != "" {
-		what = reason.Scaled.New(task.Name, before.Count, b.Count, b.Why)
+		what = reason.Scaled.New(before.Name, had, b.Count, b.Why)
 	}
-	scaled.Tasks[pos], scaled.ModifyIndex = &task, s.index
-	if err := s.checkAddresses(&scaled); err != nil {
+	scaled := old.WithCount(pos, b.Count)
+	scaled.ModifyIndex = s.index
+	if err := s.checkAddresses(scaled); err != nil {
 		return refused(s.index, err)
 	}
 	scaled.Scaled = &api.Scaling{At: time.Unix(0, s.now).UTC(), By: userOf(who), What: what}
-	next := s.replaceVersion(row, 0, &scaled)
+	next := s.replaceVersion(row, 0, scaled)
 	s.recount(next)
 	s.emit(model.Event{Type: model.EventScaled, Job: old.Name, Version: old.Version, By: s.by, Detail: what})
 	r.Registered = []RegisteredJob{{Name: old.Name, Version: old.Version, Changed: true,

@@ -69,6 +69,15 @@ func (s *Snapshot) ResolveService(name string) (target ServiceTarget, ok bool) {
 	if job.Periodic != nil || job.Parameterized != nil {
 		return ServiceTarget{}, false
 	}
+	target, task := target.In(job)
+	if task == nil || len(task.Ports) == 0 || target.Slot >= job.Slots(task) {
+		return ServiceTarget{}, false
+	}
+	return target, true
+}
+
+// In completes the result of ParseServiceName for a version of its job. The task is nil if that version has none.
+func (target ServiceTarget) In(job *api.Job) (ServiceTarget, *api.Task) {
 	// If JOB names a task, 0.JOB names its first instance.
 	if slot, ok := parseSlot(target.Task); ok && target.Slot == AllSlots && job.Task(target.Task) == nil {
 		target.Task, target.Slot = "", slot
@@ -76,11 +85,82 @@ func (s *Snapshot) ResolveService(name string) (target ServiceTarget, ok bool) {
 	if target.Task == "" {
 		target.Task = mainTask(job)
 	}
-	task := job.Task(target.Task)
-	if task == nil || len(task.Ports) == 0 || target.Slot >= job.Slots(task) {
+	task := job.TaskCalled(target.Task)
+	if task != nil {
+		target.Task = task.Name
+	}
+	return target, task
+}
+
+// ResolveForCallers is like ResolveService, but also finds a task that the current version has removed, or has left
+// without ports, for as long as it runs. The job's other old instances need it, perhaps until a release step succeeds.
+// Likewise, an alias lasts until a version without it is stable.
+func (s *Snapshot) ResolveForCallers(name string) (ServiceTarget, bool) {
+	if target, ok := s.ResolveService(name); ok {
+		return target, true
+	}
+	target, ok := ParseServiceName(name)
+	if !ok {
+		return ServiceTarget{}, false
+	}
+	j := s.jobs.get(target.Job)
+	if j.current() == nil || j.current().Launches() || target.Slot != AllSlots {
+		return ServiceTarget{}, false
+	}
+	target.Task = j.recentlyCalled(target.Task)
+	current := j.current().Task(target.Task)
+	hasPorts := current != nil && len(current.Ports) > 0
+	if !hasPorts && !s.stillServes(target) {
 		return ServiceTarget{}, false
 	}
 	return target, true
+}
+
+// recentlyCalled returns the task that has had a name or an alias since the latest stable version, or else the label.
+func (j *job) recentlyCalled(label string) string {
+	for _, v := range j.versions {
+		if t := v.job.TaskCalled(label); t != nil {
+			return t.Name
+		}
+		if v.job.Stable {
+			break
+		}
+	}
+	return label
+}
+
+// HoldsName reports whether a change to an allocation may change what ResolveForCallers returns.
+func (s *Snapshot) HoldsName(row *model.AllocationRow) bool {
+	j := s.jobs.get(row.Job)
+	own := j.version(row.Version)
+	if own == nil || own.job == j.current() || len(own.job.Task(row.Task).Ports) == 0 {
+		return false
+	}
+	now := j.current().Task(s.ServedTask(row))
+	return now == nil || len(now.Ports) == 0
+}
+
+// stillServes reports whether a task has an instance with ports that should run, and has not been renamed.
+func (s *Snapshot) stillServes(target ServiceTarget) (serves bool) {
+	j := s.jobs.get(target.Job)
+	if j.current() == nil || target.Slot != AllSlots {
+		return false
+	}
+	task, known := j.taskHandle(target.Task)
+	if !known {
+		return false
+	}
+	rowtree.Direct(s.allocations.bySlot).Ascend(slotKey{job: j.handle, task: task}, func(k slotKey) bool {
+		if k.job != j.handle || k.task != task {
+			return false
+		}
+		if a, _ := s.allocations.get(k.id); a.wanted() {
+			renamed := j.version(uint64(a.version)).job.RenamedIn(j.current(), target.Task)
+			serves = renamed == nil && len(s.taskOf(&a).Ports) > 0
+		}
+		return !serves
+	})
+	return serves
 }
 
 // mainTask returns the task named after the job, falling back to the only task with ports. It returns "" if there is
@@ -164,13 +244,13 @@ func (s *Snapshot) SkipsDrain(row *model.AllocationRow) bool {
 		return false
 	}
 	t := j.Task(row.Task)
-	if t == nil || int(row.Slot) >= t.Count {
+	if t == nil || int(row.Slot) >= j.CountOf(t) {
 		return false
 	}
 	if t.Drain != nil || len(t.Routes) > 0 {
 		return false
 	}
-	if t.Count > 1 && !t.HasStandbys() {
+	if j.CountOf(t) > 1 && !t.HasStandbys() {
 		return false
 	}
 	a, _ := s.allocations.get(row.ID)

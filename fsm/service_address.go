@@ -175,7 +175,8 @@ func addressedSlots(j *api.Job, task string) (required, wanted int) {
 	case t == nil || len(t.Ports) == 0:
 		return AllSlots, AllSlots
 	case t.StableAddress:
-		return t.Count, t.Count
+		most := max(t.Count, j.CountOf(t))
+		return most, most
 	default:
 		return 0, min(j.Slots(t), manySlots)
 	}
@@ -377,17 +378,18 @@ func (s *Snapshot) ServiceAddress(target ServiceTarget) netip.Addr {
 // AddressedSlots returns the number of a task's slots that have an address. They are the first ones.
 func (s *Snapshot) AddressedSlots(job, task string) int { return max(0, s.addresses.next(job, task)) }
 
-// ResolveAddress returns the task or slot that an address leads to.
+// ResolveAddress returns the task or slot that an address leads to. See also ResolveForCallers.
 func (s *Snapshot) ResolveAddress(address netip.Addr) (ServiceTarget, bool) {
 	pool := s.network.Services()
 	if !pool.Contains(address) {
 		return ServiceTarget{}, false
 	}
 	offset := binary.BigEndian.Uint32(address.AsSlice()) % api.PrefixSize(pool)
-	if row, ok := s.addresses.byOffset.Get(addressRow{Offset: offset}); ok && row.FreedAt == 0 {
-		return row.ServiceTarget, true
+	row, ok := s.addresses.byOffset.Get(addressRow{Offset: offset})
+	if !ok || (row.FreedAt != 0 && !s.stillServes(row.ServiceTarget)) {
+		return ServiceTarget{}, false
 	}
-	return ServiceTarget{}, false
+	return row.ServiceTarget, true
 }
 
 // JobAddresses returns the addresses that lead to a job's tasks and slots.

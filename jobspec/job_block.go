@@ -20,14 +20,20 @@ func (p *parser) readJob(block *hclsyntax.Block) *api.Job {
 	j := &api.Job{Name: name, Priority: api.DefaultPriority}
 	p.readJobSettings(b, j)
 	b.stringMap("meta", &j.Meta, 0)
+	compose := p.readDefaults(b)
+	j.AutoVolumes = compose
+	b.boolean("auto_volumes", &j.AutoVolumes)
+	b.boolean("together", &j.Together)
 	b.each("task", 1, func(t *body) {
 		t.title = "a task in a job"
-		if task := p.readTask(t, j, t.block.Labels[0]); task != nil {
+		if task := p.readTask(t, j, t.block.Labels[0], compose); task != nil {
 			j.Tasks = append(j.Tasks, task)
 		}
 	})
-	b.boolean("auto_volumes", &j.AutoVolumes)
 	p.readJobNetworks(b, j)
+	if compose {
+		addComposeAliases(j)
+	}
 	b.finish()
 	if b.hasErrors() {
 		return nil
@@ -44,7 +50,7 @@ func (p *parser) readBareTask(block *hclsyntax.Block) *api.Job {
 	}
 	j := &api.Job{Name: name, Priority: api.DefaultPriority}
 	p.readJobSettings(b, j)
-	task := p.readTask(b, j, api.ShortName(name))
+	task := p.readTask(b, j, api.ShortName(name), false)
 	if b.hasErrors() {
 		return nil
 	}

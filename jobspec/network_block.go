@@ -2,8 +2,9 @@ package jobspec
 
 import "cube/api"
 
-// readTaskNetworks reads the networks that a task joins.
+// readTaskNetworks reads a task's further names, and the networks that it joins.
 func readTaskNetworks(b *body, t *api.Task) {
+	b.stringList("aliases", &t.Aliases, 0)
 	b.each("network", 1, func(r *body) {
 		n := api.JobNetwork{Name: r.block.Labels[0]}
 		r.stringList("aliases", &n.Aliases, 0)
@@ -14,7 +15,6 @@ func readTaskNetworks(b *body, t *api.Task) {
 
 // readJobNetworks reads the settings of a job's networks into its tasks, so that a change replaces their instances.
 func (p *parser) readJobNetworks(b *body, j *api.Job) {
-	b.boolean("together", &j.Together)
 	settings := map[string]api.JobNetwork{}
 	b.each("network", 1, func(r *body) {
 		n := api.JobNetwork{Name: r.block.Labels[0]}

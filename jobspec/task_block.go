@@ -7,7 +7,7 @@ import (
 )
 
 // readTask reads and validates a task. It returns nil if there is an error.
-func (p *parser) readTask(b *body, j *api.Job, name string) *api.Task {
+func (p *parser) readTask(b *body, j *api.Job, name string, composeDefaults bool) *api.Task {
 	t := api.DefaultTask(name)
 	b.integer("count", &t.Count, 0, api.MaxTaskInstances)
 	// Check this here, because package api can't distinguish an explicit count of 1 from the default.
@@ -83,6 +83,9 @@ func (p *parser) readTask(b *body, j *api.Job, name string) *api.Task {
 	b.finish()
 	if b.hasErrors() {
 		return nil
+	}
+	if composeDefaults {
+		useComposeDefaults(b.block, j, t)
 	}
 	if err := checkTask(t, j.Type); err != nil {
 		b.reportError(err, 1)

@@ -60,7 +60,7 @@ func (c *reconciler) unmetDependency(t *api.Task) wait {
 		}
 		on := c.job.Task(d.Task)
 		n := c.countReady(on, d)
-		if n >= on.Count {
+		if n >= c.job.CountOf(on) {
 			continue
 		}
 		if why := c.neverReady(on); why != "" {
@@ -76,7 +76,7 @@ func (c *reconciler) unmetDependency(t *api.Task) wait {
 		}
 		if !timeout.IsZero() && timeout.UnixNano() <= c.options.Now {
 			return wait{failed: true, reason: reason.DependencyTimeout.New(on.Name, d.Condition, n,
-				on.Count, d.Timeout)}
+				c.job.CountOf(on), d.Timeout)}
 		}
 		if first == nil {
 			first, ready = &d, n
@@ -90,7 +90,7 @@ func (c *reconciler) unmetDependency(t *api.Task) wait {
 	if !due.IsZero() {
 		deadline = due.UTC().Format(time.RFC3339)
 	}
-	total := c.job.Task(first.Task).Count
+	total := c.job.CountOf(c.job.Task(first.Task))
 	return wait{reason: reason.Dependency.New(first.Task, first.Condition, ready, total, deadline), due: due}
 }
 

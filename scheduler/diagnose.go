@@ -25,7 +25,8 @@ func Diagnose(s State, job *api.Job, task string, o Options) api.TaskDiagnosis {
 		r, advice = r.waitingForLock(l)
 	}
 	r.count(c.rows, nil)
-	d := api.TaskDiagnosis{Task: task, Wanted: t.Count, Algorithm: c.algorithmName(), Filters: r.filterNames()}
+	d := api.TaskDiagnosis{Task: task, Wanted: c.job.CountOf(t), Algorithm: c.algorithmName(),
+		Filters: r.filterNames()}
 	if job.Type.EveryNode() {
 		d.Wanted, d.Algorithm = c.wantedOnNodes(r), ""
 	}

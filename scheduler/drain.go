@@ -152,7 +152,7 @@ func (c *reconciler) movedAtOldVersion(r *request, holder, successor *model.Allo
 	if !leavesDrainingNode || c.job.Type.EveryNode() {
 		return false
 	}
-	return c.state.Deployment(c.job.Name).OnHold(r.task.Name) || c.heldByRelease(r.task)
+	return c.state.Deployment(c.job.Name).OnHold(r.task.Name) || c.job.WaitsForRelease(r.task.Name)
 }
 
 // reportHeldUpdate reports an instance that is stuck on a draining node because the deployment is on hold and there is

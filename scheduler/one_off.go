@@ -40,35 +40,62 @@ func (c *reconciler) oneOff() {
 // borrower's container exits, because that frees resources. The timer is for borrowers that never get a container.
 const borrowerRecheck = 10 * time.Second
 
-// borrowers returns the one-off jobs that write to the volumes of the task's slots.
-func (c *reconciler) borrowers(t *api.Task) (jobs []*api.Job) {
-	if len(t.Mounts()) == 0 {
+// loan is a slot that stays empty while a one-off job writes to its volumes.
+type loan struct {
+	borrower *api.Job
+	slot     uint32
+}
+
+// loans returns the task's slots whose volumes a one-off job needs.
+func (c *reconciler) loans(t *api.Task) (found []loan) {
+	if len(t.Mounts()) == 0 && !c.job.Held() {
 		return nil
 	}
 	for _, run := range c.state.OneOffs(c.job.Name) {
-		if run.Active && run.Job.OneOff.Exclusive && run.Task() == t.Name {
-			jobs = append(jobs, run.Job)
+		if !run.Active || !run.Job.OneOff.Exclusive {
+			continue
+		}
+		own := loan{run.Job, run.Job.OneOff.Slot}
+		if run.Task() == t.Name {
+			found = append(found, own)
+		}
+		if run.Job.IsConsole() {
+			continue
+		}
+		// Until a release step has succeeded, other slots may still have its volumes as an earlier version used them.
+		for slot, rows := range c.heldSlots(t) {
+			in := c.occupants(rows)
+			other := loan{run.Job, slot}
+			if !slices.Contains(found, other) && c.excludes(in.last(), run.Job.Tasks[0]) {
+				found = append(found, other)
+			}
 		}
 	}
-	return jobs
+	return found
 }
 
-// stopForBorrowers stops the instances whose volumes a one-off job needs. An instance keeps running as long as
-// the borrower could not start in its place.
-func (c *reconciler) stopForBorrowers(t *api.Task, borrowers []*api.Job) {
-	for _, j := range borrowers {
-		instance := api.InstanceName(c.job.Name, t.Name, j.OneOff.Slot)
-		why := reason.VolumesLent.New(instance, j.Name)
+// excludes reports whether an instance, or another of its version, would keep a task from writing to its volumes.
+func (c *reconciler) excludes(row *model.AllocationRow, t *api.Task) bool {
+	j := c.state.JobVersion(row.Job, row.Version)
+	return j != nil && slices.ContainsFunc(t.Mounts(), j.Task(row.Task).ForSlot(row.Slot).Excludes)
+}
+
+// stopForLoans stops the instances whose volumes a one-off job needs. An instance keeps running as long as the borrower
+// could not start in its place.
+func (c *reconciler) stopForLoans(t *api.Task, loans []loan) {
+	for _, l := range loans {
+		instance := api.InstanceName(c.job.Name, t.Name, l.slot)
+		why := reason.VolumesLent.New(instance, l.borrower.Name)
 		for i := range c.rows {
 			row := &c.rows[i]
-			inSlot := row.Task == t.Name && row.Slot == j.OneOff.Slot
+			inSlot := row.Task == t.Name && row.Slot == l.slot
 			if !inSlot || !row.Wanted() {
 				continue
 			}
-			if c.fitsInPlaceOf(j, row) {
+			if c.fitsInPlaceOf(l.borrower, row) {
 				c.stop(row, why)
 			} else {
-				why = reason.VolumesKept.New(instance, j.Name)
+				why = reason.VolumesKept.New(instance, l.borrower.Name)
 			}
 		}
 		c.addNote(t, why)
@@ -84,10 +111,10 @@ func (c *reconciler) fitsInPlaceOf(j *api.Job, row *model.AllocationRow) bool {
 	return quota.Fits(r.task.Reserved()) && r.forSlot(0).canReplace(row)
 }
 
-// keepEmpty keeps the borrowers' slots from being filled.
-func keepEmpty(slots []slot, borrowers []*api.Job) {
-	for _, j := range borrowers {
-		i := slices.IndexFunc(slots, func(s slot) bool { return s.number == j.OneOff.Slot })
+// keepEmpty keeps the lent slots from being filled.
+func keepEmpty(slots []slot, loans []loan) {
+	for _, l := range loans {
+		i := slices.IndexFunc(slots, func(s slot) bool { return s.number == l.slot })
 		if i >= 0 && slots[i].state <= slotPrevious {
 			slots[i].state = slotStopping
 			if slots[i].last == nil {
@@ -107,11 +134,4 @@ func (c *reconciler) awaitRelease(task string) wait {
 		return wait{failed: true, reason: reason.NotReleased.New(owner)}
 	}
 	return wait{reason: reason.AwaitRelease.New(owner)}
-}
-
-// heldByRelease reports whether the task or one of its dependencies waits for a release step.
-func (c *reconciler) heldByRelease(t *api.Task) bool {
-	return c.job.Held() && slices.ContainsFunc(c.job.WithDependencies(t.Name), func(task string) bool {
-		return c.job.HeldBy(task) != ""
-	})
 }

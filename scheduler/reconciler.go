@@ -69,8 +69,9 @@ func (c *reconciler) addNote(t *api.Task, note api.Reason) (e *api.Explanation, 
 			return e, false
 		}
 	}
+	count := c.job.CountOf(t)
 	c.result.Explanations = append(c.result.Explanations,
-		api.Explanation{Task: t.Name, Wanted: t.Count, Placed: t.Count, Note: note})
+		api.Explanation{Task: t.Name, Wanted: count, Placed: count, Note: note})
 	return &c.result.Explanations[len(c.result.Explanations)-1], true
 }
 
@@ -78,8 +79,8 @@ func (c *reconciler) addNote(t *api.Task, note api.Reason) (e *api.Explanation, 
 // updates, drains and moves.
 func (c *reconciler) task(t *api.Task) {
 	r := c.request(c.job, t)
-	borrowers := c.borrowers(t)
-	c.stopForBorrowers(t, borrowers)
+	loans := c.loans(t)
+	c.stopForLoans(t, loans)
 	c.updateInPlace(r)
 	if c.job.Type.EveryNode() {
 		c.stopOnUnsuitableNodes(r)
@@ -93,7 +94,7 @@ func (c *reconciler) task(t *api.Task) {
 	r.waitFailed = waits.failed
 	c.handOver(r)
 	slots := c.slots(r)
-	keepEmpty(slots, borrowers)
+	keepEmpty(slots, loans)
 	c.limitParallel(t, slots)
 	held := r.waits && slices.ContainsFunc(slots, func(s slot) bool {
 		return s.state == slotWaiting || s.state == slotOutdated

@@ -121,7 +121,7 @@ func (c *reconciler) slots(r *request) []slot {
 	if c.job.Type.EveryNode() {
 		return c.slotsOfNodes(r)
 	}
-	out := make([]slot, r.task.Count)
+	out := make([]slot, c.job.CountOf(r.task))
 	for n, rows := range c.bySlot(r.task) {
 		out[n] = c.slot(r, uint32(n), rows)
 	}
@@ -215,7 +215,10 @@ func (c *reconciler) emptySlot(r *request, number uint32, in occupants) slot {
 
 // needsPrevious reports whether a vacant slot should get the previous version instead of the current one.
 func (c *reconciler) needsPrevious(r *request, s *slot) bool {
-	return r.before != nil && !c.ranCurrentVersion(r, s.number, s.last)
+	if r.before == nil || r.previousAddsVolume(s.number) {
+		return false
+	}
+	return !c.ranCurrentVersion(r, s.number, s.last)
 }
 
 // mustWait reports whether a vacant slot has to wait for the task's dependencies or for a release step.
@@ -223,7 +226,20 @@ func (c *reconciler) mustWait(r *request, s *slot) bool {
 	if !r.waits {
 		return false
 	}
-	return c.isFirstStart(r, s.last) || c.job.HeldBy(r.task.Name) != ""
+	if c.job.HeldBy(r.task.Name) != "" {
+		return true
+	}
+	// Only 'cube scale' adds slots during a release step. If the run doesn't change the task, they needn't wait.
+	if c.job.WaitsForRelease(r.task.Name) && c.runsCurrentVersion(r.task) {
+		return false
+	}
+	return c.isFirstStart(r, s.last)
+}
+
+func (c *reconciler) runsCurrentVersion(t *api.Task) bool {
+	return slices.ContainsFunc(c.rows, func(row model.AllocationRow) bool {
+		return row.Task == t.Name && row.Version == c.job.Version && row.Wanted()
+	})
 }
 
 // slotWithout returns the state the slot would be in if its instance were lost. If a replacement has already failed,
@@ -283,7 +299,7 @@ func (c *reconciler) rowsOf(t *api.Task) []model.AllocationRow {
 func (c *reconciler) bySlot(t *api.Task) iter.Seq2[int, []model.AllocationRow] {
 	return func(yield func(int, []model.AllocationRow) bool) {
 		rest := c.rowsOf(t)
-		for n := range t.Count {
+		for n := range c.job.CountOf(t) {
 			end := 0
 			for end < len(rest) && rest[end].Task == t.Name && rest[end].Slot == uint32(n) {
 				end++

@@ -288,7 +288,7 @@ func (c *reconciler) reportLeftovers(t *api.Task, slots []slot) {
 func (c *reconciler) previousRequest(r *request) *request {
 	d := c.state.Deployment(c.job.Name)
 	// A migration can take long, and the old version has to keep serving until then.
-	migrating := d != nil && d.Before != 0 && c.heldByRelease(r.task)
+	migrating := d != nil && d.Before != 0 && c.job.WaitsForRelease(r.task.Name)
 	held := d.OnHold(r.task.Name) || migrating
 	if !held || d.Automatic {
 		return nil
@@ -304,7 +304,7 @@ func (c *reconciler) previousRequest(r *request) *request {
 	var before *api.Job
 	for _, version := range slices.Sorted(maps.Keys(failed)) {
 		j := c.state.JobVersion(c.job.Name, version)
-		if j == nil {
+		if j == nil || c.retiredSince(version, r.task.Name) {
 			continue
 		}
 		foundStable := before != nil && before.Stable
@@ -319,6 +319,18 @@ func (c *reconciler) previousRequest(r *request) *request {
 	return c.request(before, before.Task(r.task.Name))
 }
 
+// retiredSince reports whether a later stable version has had no instances of the task. The code of the given version
+// is then obsolete, although its allocations may still be the last ones of their slots.
+func (c *reconciler) retiredSince(version uint64, task string) bool {
+	for later := version + 1; later < c.job.Version; later++ {
+		j := c.state.JobVersion(c.job.Name, later)
+		if j != nil && j.Stable && (j.Task(task) == nil || j.Slots(j.Task(task)) == 0) {
+			return true
+		}
+	}
+	return false
+}
+
 // ranCurrentVersion reports whether a slot has already run the current version. Such a slot must not go back to
 // r.before, which would not see the new data. The slot's allocations may have been removed with their node, so a
 // binding to a new volume also counts as proof.
@@ -326,7 +338,7 @@ func (c *reconciler) ranCurrentVersion(r *request, number uint32, last *model.Al
 	if last != nil && !c.outdated(r, last) {
 		return true
 	}
-	if c.heldByRelease(r.task) { // The release step may have created the binding, so it proves nothing.
+	if c.job.WaitsForRelease(r.task.Name) { // The release step may have created the binding, so it proves nothing.
 		return false
 	}
 	before := r.before.task.ForSlot(number)
@@ -339,6 +351,20 @@ func (c *reconciler) ranCurrentVersion(r *request, number uint32, last *model.Al
 		}
 	}
 	return false
+}
+
+// previousAddsVolume reports whether the previous version would start on data in the slot that neither version asks
+// for. That happens if the current version has more slots, and has dropped the data or lets the slots share it.
+func (r *request) previousAddsVolume(number uint32) bool {
+	if int(number) < r.before.job.CountOf(r.before.task) {
+		return false
+	}
+	before, now := r.before.task.ForSlot(number), r.task.ForSlot(number)
+	copied := func(v api.VolumeRequest) bool { return (v.Slot > 0 || !v.Own()) && !now.Uses(v.Source) }
+	dropped := func(p api.HostPath) bool {
+		return !slices.ContainsFunc(now.WrittenHostPaths(), func(o api.HostPath) bool { return o.Source == p.Source })
+	}
+	return slices.ContainsFunc(before.Volumes, copied) || slices.ContainsFunc(before.WrittenHostPaths(), dropped)
 }
 
 // fillInPrevious marks a vacant slot to be filled with the previous version. If that version has already failed in the

@@ -87,16 +87,42 @@ func (r *request) bindingsOfSlot(slot uint32) []api.VolumeBinding {
 		if !claim.Own() {
 			continue
 		}
-		volume := r.view.state.OwnVolume(claim.Source)
-		if b, ok := volume.Locate(api.VolumeBinding{}); ok {
+		if b, ok := r.view.locate(claim.Source); ok {
 			bound = append(bound, b)
-		} else if node, ok := r.view.volumeHomes[claim.Source]; ok {
-			n := r.view.nodes[node]
-			bound = append(bound,
-				api.VolumeBinding{Volume: claim.Source, NodeID: n.ID, NodeName: n.Name, State: api.CopyPending})
 		}
 	}
 	return bound
+}
+
+// locate returns where one of the jobs' own volumes is, or where this batch has decided to create it.
+func (v *view) locate(name string) (api.VolumeBinding, bool) {
+	volume := v.state.OwnVolume(name)
+	if b, ok := volume.Locate(api.VolumeBinding{}); ok {
+		return b, true
+	}
+	node, ok := v.volumeHomes[name]
+	if !ok {
+		return api.VolumeBinding{}, false
+	}
+	n := v.nodes[node]
+	return api.VolumeBinding{Volume: name, NodeID: n.ID, NodeName: n.Name, State: api.CopyPending}, true
+}
+
+// linkedBindings is for a slot whose volumes are all new. It returns a volume that they must be created beside, or
+// none. Otherwise, a third task that mounts both could run nowhere.
+func (r *request) linkedBindings(slot uint32) []api.VolumeBinding {
+	owner := cmp.Or(r.view.state.Job(r.job.VolumeOwner()), r.job)
+	for _, claim := range r.job.BoundClaims(r.task.ForSlot(slot)) {
+		if claim.Kind != api.VolumeOwn {
+			continue
+		}
+		for _, name := range owner.LinkedVolumes(claim.Source)[1:] {
+			if b, ok := r.view.locate(name); ok {
+				return []api.VolumeBinding{b}
+			}
+		}
+	}
+	return nil
 }
 
 // refusedVolume returns one of a slot's own volumes that it must not start on, or the zero Volume.
@@ -160,6 +186,9 @@ func (r *request) forSlot(slot uint32) *request {
 		return r
 	}
 	own := r.bindingsOfSlot(slot)
+	if len(own) == 0 {
+		own = r.linkedBindings(slot)
+	}
 	key := ""
 	if r.task.ForSlot(slot) != r.task {
 		key = fmt.Sprint(slot)

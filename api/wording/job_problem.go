@@ -73,11 +73,7 @@ func whyNotPlaced(e *api.Explanation) string {
 	if len(e.Filters) == 0 {
 		return "Task " + e.Task + " is blocked: " + cmp.Or(note, "the scheduler has not placed it yet")
 	}
-	reasons := make([]string, len(e.Filters))
-	for i := range e.Filters {
-		reasons[i] = filterCount(e, i)
-	}
-	reasons = append(reasons, note)
+	reasons := append(filterCounts(e), note)
 	text := "No node can run task " + e.Task + ": " + strings.Join(reasons, "; ")
 	return strings.TrimSuffix(text, "; ") // The note may be empty.
 }

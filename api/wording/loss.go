@@ -154,7 +154,7 @@ func MovedPasswords(current, next *api.Job) (warnings []api.Problem) {
 			sameData := slices.ContainsFunc(was.WrittenSources(),
 				func(source string) bool { return slices.Contains(is.WrittenSources(), source) })
 			renamed := next.Task(was.Name) == nil && sameData
-			follows := is.Name == was.Name || renamed
+			follows := (is.Name == was.Name || renamed) && slices.Contains(current.Databases, was.Name)
 			if variable := was.MovedPassword(is); follows && variable != "" {
 				warnings = append(warnings, JobWarning(next.Name,
 					fmt.Sprintf("task %q gets %s in another way, so Cube can't tell whether it changes", is.Name, variable),

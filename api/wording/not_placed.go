@@ -38,15 +38,19 @@ func Explanation(e *api.Explanation, now time.Time) []string {
 		}
 		return []string{head}
 	}
-	reasons := make([]string, len(e.Filters))
-	for i := range e.Filters {
-		reasons[i] = filterCount(e, i)
-	}
-	lines := []string{head + ": " + strings.Join(reasons, "; ")}
+	lines := []string{head + ": " + strings.Join(filterCounts(e), "; ")}
 	if note != "" {
 		lines = append(lines, e.Task+": "+note)
 	}
 	return lines
+}
+
+func filterCounts(e *api.Explanation) []string {
+	reasons := make([]string, len(e.Filters))
+	for i := range e.Filters {
+		reasons[i] = filterCount(e, i)
+	}
+	return reasons
 }
 
 // Retry describes when a failed instance will be rescheduled, such as "web[2] failed: rescheduling in 28s (attempt 2 of

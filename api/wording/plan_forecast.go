@@ -10,6 +10,7 @@ import (
 
 // PlainForecast replaces the codes in f with English text and adds the summaries and warnings.
 func PlainForecast(f *api.Forecast) {
+	f.Downtime = Downtime(f.RawDowntime)
 	for i := range f.Jobs {
 		j := &f.Jobs[i]
 		j.Message = Reason(j.RawMessage)
@@ -47,11 +48,11 @@ func versionSummary(j *api.JobForecast) string {
 	return fmt.Sprintf("version %d", j.Version)
 }
 
-// gapWarning returns a warning that describes the downtime an update would cause and the reason for it.
+// gapWarning returns a warning that describes which instances an update would stop early, and why.
 func gapWarning(t *api.TaskForecast) string {
 	why := Reason(t.Gap.RawReason)
 	if t.Gap.Instances >= t.Wanted {
-		return "Expect downtime: " + t.Task + " will be down until a new instance is ready, because " + why
+		return "No instance runs until a new one is ready, because " + why
 	}
 	return fmt.Sprintf("Expect reduced capacity: %d of %d instances will be down at a time, because %s",
 		t.Gap.Instances, t.Wanted, why)

@@ -2,6 +2,8 @@ package wording
 
 import (
 	"fmt"
+	"path"
+	"slices"
 	"strconv"
 
 	"cube/api"
@@ -115,11 +117,50 @@ func (r *Refusal) declaredAllows() bool {
 }
 
 func (r *Refusal) composeFix() string {
+	if r.Caller.Job == r.Job.Name {
+		return "across machines, only declared ports work: " + DeclarePort(r.Job, r.Task, int(r.Port))
+	}
+	return "projects are closed to each other: " + r.openFix()
+}
+
+// openFix says how to declare a port of a task, and open it to the caller.
+func (r *Refusal) openFix() string {
 	entry := "JOB"
 	if r.Caller.Job != "" {
 		entry = api.AllowEntry(r.Job.Name, r.Caller.Job)
 	}
-	return fmt.Sprintf("projects are closed to each other: give service %s of job %q the port under expose, and x-cube: {allow: [%q]}", r.Task.Name, r.Job.Name, entry)
+	if !isComposeFile(r.Job) {
+		return fmt.Sprintf("give %s a port block that isn't bound to 127.0.0.1, with allow = [%q]", r.task(), entry)
+	}
+	return fmt.Sprintf("give service %s of job %q the port under expose, and x-cube: {allow: [%q]}", r.Task.Name, r.Job.Name, entry)
+}
+
+func isComposeFile(j *api.Job) bool {
+	return j.Source != nil && slices.Contains([]string{".yml", ".yaml"}, path.Ext(j.Source.FileName))
+}
+
+// DeclarePort says how to declare a port of a task, in the syntax of the job's file. number is 0 if it isn't known.
+func DeclarePort(j *api.Job, t *api.Task, number int) string {
+	switch {
+	case isComposeFile(j) && number == 0:
+		return fmt.Sprintf("list the port of %s under expose", t.Name)
+	case isComposeFile(j):
+		return fmt.Sprintf("give %s expose: [%d]", t.Name, number)
+	case number == 0:
+		return fmt.Sprintf("give task %q a port block", t.Name)
+	}
+	return fmt.Sprintf(`add port "p%d" { to = %[1]d } to task %q`, number, t.Name)
+}
+
+// ClosedTaskWarning says that a caller has the address of a task that has no port for it.
+func ClosedTaskWarning(caller api.SlotName, j *api.Job, t *api.Task) api.Problem {
+	r := &Refusal{Caller: caller, Job: j, Task: t}
+	summary := fmt.Sprintf("job %q has the address of %s, which would refuse it", caller.Job, r.task())
+	if j.AutoVolumes || len(t.Ports) == 0 {
+		return JobWarning(caller.Job, summary, "To let it in, "+r.openFix()+".")
+	}
+	return JobWarning(caller.Job, summary,
+		fmt.Sprintf("Check the number of the port, and add %q to its allow list.", api.AllowEntry(j.Name, caller.Job)))
 }
 
 func (r *Refusal) allowFix() string {

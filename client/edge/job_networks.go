@@ -22,10 +22,10 @@ func (n *networkState) jobMember(address netip.Addr) *driver.Member {
 }
 
 // hides reports whether a service is a task of the caller's own job, and has no network in common with the caller. All
-// instances of that job are on this node.
+// instances of that job are on this node. Once the job no longer runs together, its old instances reach the new ones.
 func (n *networkState) hides(caller netip.Addr, service *model.Service) bool {
 	m := n.jobMember(caller)
-	if m == nil {
+	if m == nil || !service.Together {
 		return false
 	}
 	inOwnJob := m.NamesOf == service.Job && slices.Contains(m.JobNames, service.Task)

@@ -1,8 +1,9 @@
 package compose
 
 import (
-	"regexp"
 	"testing"
+
+	"cube/jobspec"
 )
 
 func TestPullPolicy(t *testing.T) {
@@ -13,8 +14,12 @@ func TestPullPolicy(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if !regexp.MustCompile(`pull += "` + want + `"`).Match(job.HCL) {
-				t.Errorf("want pull = %q in:\n%s", want, job.HCL)
+			file, err := jobspec.Parse(job.HCL, "cube.hcl", nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := file.Jobs[0].Tasks[0].Pull; got != want {
+				t.Errorf("got the policy %q, want %q", got, want)
 			}
 		})
 	}

@@ -36,6 +36,9 @@ func Forecast(s *cli.Session, f *api.Forecast, what string) {
 			what = " -prune" + what
 		}
 	}
+	if f.Downtime != "" {
+		s.Print("\n" + s.Style.Paint(cli.Yellow, cli.Printable(f.Downtime)) + "\n")
+	}
 	if f.Changes() || len(f.Orphans) > 0 {
 		s.Print(fmt.Sprintf("\nTo apply exactly this plan:\n\n    cube task run -check-index %d%s\n", f.CheckIndex,
 			what))

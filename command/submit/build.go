@@ -75,7 +75,7 @@ func (p *Project) buildImages(ctx context.Context, pushTo api.Cluster) (images b
 				return images, cli.Failed(err, "building %q", cli.TaskPath(j.Name, b.Task))
 			}
 			sub.Built = append(sub.Built, api.BuiltImage{Job: j.Name, Task: b.Task, Digest: i.archive.Digest(),
-				Architecture: i.archive.Architecture, Volumes: i.archive.Volumes})
+				Architecture: i.archive.Architecture, Volumes: i.archive.Volumes, Ports: i.archive.Ports})
 		}
 	}
 	return images, nil

@@ -118,7 +118,7 @@ func (o *Converter) readCompose(ctx context.Context, file Source) (*convert.Resu
 	if len(job.Volumes) > 0 {
 		job.Findings = append(job.Findings, convert.Finding{File: p.MainFile, Line: 1, What: "volumes",
 			Why:     "a task file doesn't look for the data that Compose has left in Docker",
-			Instead: "if there is any, first run 'cube run " + cli.ShellQuote(file.Path) + "'"})
+			Instead: "unless Cube already runs the project, first run 'cube run " + cli.ShellQuote(file.Path) + "'"})
 	}
 	return &job.Result, nil
 }

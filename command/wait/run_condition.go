@@ -251,7 +251,7 @@ func (c *runCondition) lines() []instanceLine {
 		if task.Parallel > 0 || c.status.Job.Run.Queued {
 			phase = api.JobQueued
 		}
-		for n := range task.Count {
+		for n := range c.status.Job.CountOf(task) {
 			name := api.InstanceName(c.name, task.Name, uint32(n))
 			if !placed[name] {
 				out = append(out, instanceLine{name: name, phase: phase})

@@ -23,6 +23,7 @@ type Service struct {
 	Address   netip.Addr        `json:",omitzero"`  // the same on every node; a slot may have none
 	Ports     []api.ServicePort `json:",omitempty"`
 	Endpoints []Endpoint        `json:",omitempty"` // only a subset if the service is large
+	Together  bool              `json:",omitempty"` // of the job's current version; see api.Job
 }
 
 // FullName returns the name of the task or slot that s.Name refers to, or s.Name if it refers to nothing.

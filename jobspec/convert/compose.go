@@ -66,19 +66,23 @@ type compose struct {
 	variables map[int]string    // the names of the hidden values that are in use
 	owners    map[string]string // see claim
 	refusals  []string
+	spreads   bool // the services may run on different machines
 }
 
 // Compose writes the task file that means the same as the project. If that is impossible, the error has a line for each
 // key that Cube can't honor.
 func Compose(p *Project, o Options) (*ComposeJob, error) {
-	c := &compose{conversion: conversion{Options: o, draft: &node{isBlock: true}}, project: p,
+	c := &compose{conversion: conversion{Options: o, draft: &node{isBlock: true, compact: true}}, project: p,
 		variables: map[int]string{}, owners: map[string]string{}}
 	c.out = &ComposeJob{Result: Result{Variables: map[string]string{}}, Tasks: map[string]string{},
 		Volumes: map[string]string{}, External: map[string]bool{}, project: p, draft: c.draft}
 	c.draft.note("Generated from the Compose project " + p.Name + ".")
 	c.job = &node{key: "job", label: JobName(p.Name), isBlock: true}
-	c.job.attr("together", "true", 0)
-	c.job.attr("auto_volumes", "true", 0)
+	c.job.attr("defaults", `"compose"`, 0)
+	c.readExtension()
+	if !c.spreads {
+		c.job.attr("together", "true", 0)
+	}
 	c.refuseKeys()
 	for _, name := range sortedKeys(p.Services) {
 		s := &service{compose: c, spec: p.Services[name], key: "services." + name}
@@ -91,7 +95,14 @@ func Compose(p *Project, o Options) (*ComposeJob, error) {
 		s.write()
 	}
 	c.writeMounts()
-	c.writeNetworks()
+	if c.spreads {
+		c.writeSpread()
+	} else {
+		c.writeNetworks()
+	}
+	for _, s := range c.services {
+		s.task.dropEmpty("config", "resources")
+	}
 	c.writeMeta()
 	c.draft.children = append(c.draft.children, c.job)
 	return c.validate()

@@ -12,8 +12,31 @@ import (
 	"cube/api"
 )
 
-// extensionKey is the key for the settings of a service that exist in Cube, but not in Compose.
+// extensionKey is the key for the settings that exist in Cube, but not in Compose.
 const extensionKey = "x-cube"
+
+const moveToService = "move it into the service that it is for"
+
+// readExtension reads the settings of the whole project.
+func (c *compose) readExtension() {
+	extension, found := c.project.Extensions[extensionKey]
+	settings, isMap := extension.(map[string]any)
+	if found && !isMap {
+		c.refuse(extensionKey, "must be a map, as in {spread: true}")
+	}
+	for _, name := range sortedKeys(settings) {
+		key := extensionKey + "." + name
+		if name != "spread" {
+			c.refuse(key, "only spread is for the whole project: %s", moveToService)
+			continue
+		}
+		var isBool bool
+		c.spreads, isBool = settings[name].(bool)
+		if !isBool {
+			c.refuse(key, "must be true or false")
+		}
+	}
+}
 
 func (s *service) writeExtension() {
 	extension, found := s.spec.Extensions[extensionKey]
@@ -46,6 +69,8 @@ func (s *service) writeExtension() {
 			}
 		case "multi_writer":
 			s.multiWriter = s.readPaths(settings[name], key)
+		case "spread":
+			s.refuse(key, "it is for the whole project: put x-cube: {spread: true} at the top of the file")
 		default:
 			s.refuse(key, "unknown key: use routes, backups, allow, scratch or multi_writer")
 		}

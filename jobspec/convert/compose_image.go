@@ -18,7 +18,8 @@ func (s *service) writeImage() {
 	}
 	s.set(s.task, "image", quote(s.spec.Image), "image")
 	switch policy := cmp.Or(s.spec.PullPolicy, types.PullPolicyMissing); policy {
-	case types.PullPolicyMissing, types.PullPolicyAlways:
+	case types.PullPolicyMissing:
+	case types.PullPolicyAlways:
 		s.set(s.task, "pull", quote(policy), "pull_policy")
 	case types.PullPolicyNever, types.PullPolicyBuild: // With nothing to build, Compose takes the local image.
 		s.set(s.task, "pull", quote(api.PullNever), "pull_policy")
@@ -78,7 +79,9 @@ func (s *service) writeBuild(task *node) {
 	if !filepath.IsAbs(b.Context) {
 		s.refuse(block.what, "Cube only builds local directories: clone the repository, and use its path")
 	}
-	s.set(block, "context", s.localPath(b.Context), "build.context")
+	if context := s.localPath(b.Context); context != `"."` {
+		s.set(block, "context", context, "build.context")
+	}
 	if b.Dockerfile != "Dockerfile" {
 		s.set(block, "dockerfile", quote(filepath.ToSlash(b.Dockerfile)), "build.dockerfile")
 	}

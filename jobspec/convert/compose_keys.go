@@ -61,13 +61,9 @@ func (c *compose) refuseKeys() {
 			}
 		}
 	}
-	misplaced := func(key string, extensions map[string]any) {
-		if _, found := extensions[extensionKey]; found {
-			c.refuse(key+extensionKey, "move it into the service that it is for")
-		}
-	}
-	misplaced("", c.project.Extensions)
 	for _, name := range sortedKeys(c.project.Volumes) {
-		misplaced("volumes."+name+".", c.project.Volumes[name].Extensions)
+		if _, found := c.project.Volumes[name].Extensions[extensionKey]; found {
+			c.refuse("volumes."+name+"."+extensionKey, moveToService)
+		}
 	}
 }

@@ -37,6 +37,7 @@ func (c *compose) writeMounts() {
 		case m.inProject():
 			s.writeProjectMount(m, all)
 		case m.Type == types.VolumeTypeBind:
+			s.hostPaths = append(s.hostPaths, m)
 			s.writeHostPath(m)
 		case m.Type == types.VolumeTypeVolume:
 			s.writeDockerVolume(m, all)

@@ -8,6 +8,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"cube/api"
+	"cube/jobspec"
 )
 
 func (c *compose) writeNetworks() {
@@ -108,17 +109,23 @@ func (s *service) writeNetworkMode() {
 
 func (s *service) join(network string, n *types.ServiceNetworkConfig, links []string) {
 	aliases := slices.Concat([]string{s.spec.Name}, n.Aliases, links)
+	implied := []string{"", s.task.label}
 	if s.spec.GetScale() == 1 {
 		aliases = append(aliases, cmp.Or(s.spec.ContainerName, s.project.Name+"-"+s.spec.Name+"-1"))
+		implied = append(implied, jobspec.ComposeAlias(s.job.label, s.task.label, s.spec.ContainerName))
 	}
 	slices.Sort(aliases)
-	aliases = slices.DeleteFunc(slices.Compact(aliases), func(a string) bool { return a == s.task.label || a == "" })
+	aliases = slices.DeleteFunc(slices.Compact(aliases), func(a string) bool { return slices.Contains(implied, a) })
+	onlyDefault := network == api.DefaultJobNetwork && len(s.spec.Networks) == 1
+	if onlyDefault && len(aliases) == 0 && n.Ipv4Address+n.Ipv6Address == "" {
+		return
+	}
 	b := s.add("network", network, "networks")
 	s.set(b, "aliases", s.expressionList(aliases), "networks")
 	for _, address := range []string{n.Ipv4Address, n.Ipv6Address} {
 		if address != "" {
 			b.item("addresses", quote(address), 0)
-			s.task.find("update").attr("order", quote(api.OrderStopFirst), 0)
+			s.stopFirst()
 		}
 	}
 }

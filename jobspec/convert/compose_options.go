@@ -13,7 +13,7 @@ import (
 
 func (s *service) config() *node { return s.task.ensure("config", 0) }
 
-// writeOptions writes the settings that go to Docker. It spells out those for which Cube has another default.
+// writeOptions writes the settings that go to Docker.
 func (s *service) writeOptions() {
 	c, spec := s.config(), &s.spec
 	entrypoint := spec.Entrypoint
@@ -46,15 +46,16 @@ func (s *service) writeOptions() {
 		s.set(c, o.name, s.expressionList(o.items), cmp.Or(o.from, o.name))
 	}
 	switches := map[string]bool{"privileged": spec.Privileged, "read_only": spec.ReadOnly, "tty": spec.Tty,
-		"stdin_open": spec.StdinOpen, "allow_setuid": true}
+		"stdin_open": spec.StdinOpen, "init": spec.Init != nil && *spec.Init}
 	for _, name := range sortedKeys(switches) {
 		if switches[name] {
 			s.set(c, name, "true", name)
 		}
 	}
-	s.set(c, "init", strconv.FormatBool(spec.Init != nil && *spec.Init), "init")
-	s.set(c, "container_name", quote(spec.ContainerName), "container_name")
-	s.set(c, "hostname", s.hostname(), "hostname")
+	if !s.spreads { // Otherwise, it is only an alias.
+		s.set(c, "container_name", quote(spec.ContainerName), "container_name")
+	}
+	s.set(c, "hostname", quote(spec.Hostname), "hostname")
 	s.set(c, "domainname", quote(spec.DomainName), "domainname")
 	s.set(c, "cpuset", quote(spec.CPUSet), "cpuset")
 	s.set(c, "runtime", quote(spec.Runtime), "runtime")
@@ -77,18 +78,6 @@ func (s *service) writeOptions() {
 // container, even if the image sets them.
 func withoutValue(env types.MappingWithEquals) []string {
 	return slices.DeleteFunc(sortedKeys(env), func(name string) bool { return name == "" || env[name] != nil })
-}
-
-// hostname returns a hostname that stays the same across restarts. Programs such as RabbitMQ store their data under it.
-func (s *service) hostname() string {
-	mode := s.spec.NetworkMode
-	sharesNetwork := mode == "host" || strings.HasPrefix(mode, types.ServicePrefix)
-	sharesHostname := s.spec.Uts == "host" || sharesNetwork
-	if s.spec.Hostname != "" || sharesHostname {
-		return quote(s.spec.Hostname)
-	}
-	// The label is cut, so that it fits into a hostname together with the index.
-	return fmt.Sprintf(`"%.56s-${CUBE_ALLOC_INDEX}"`, s.task.label)
 }
 
 func (s *service) writeSecurityOptions() {

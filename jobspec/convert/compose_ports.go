@@ -56,10 +56,6 @@ func (s *service) writePorts() {
 		} else {
 			b.attr("public", "true", 0)
 		}
-		// Don't check the port. A Compose file may publish a port that the program only opens in some setups.
-		if p.protocol != api.PortUDP {
-			b.attr("check", "false", 0)
-		}
 	}
 }
 
@@ -123,9 +119,7 @@ func (s *service) routePort(number, key string) string {
 		s.refuse(key, "a route needs the number of the port in the container: write it as in {host: example.com, port: 80}")
 		return ""
 	}
-	block := s.clusterPort(to, "tcp", key)
-	block.remove(map[*node]bool{block.find("check"): true})
-	return quote(block.label)
+	return quote(s.clusterPort(to, "tcp", key).label)
 }
 
 // clusterPort returns a port block that edges and other jobs can use, and adds it if there is none.
@@ -138,8 +132,6 @@ func (s *service) clusterPort(to int, protocol, key string) *node {
 	block := s.addPort(&portRange{to: to, count: 1, protocol: protocol}).named(key)
 	if protocol == api.PortUDP {
 		block.attr("protocol", quote(protocol), 0)
-	} else {
-		block.attr("check", "false", 0)
 	}
 	return block
 }
@@ -149,11 +141,17 @@ func (p *portRange) onLoopback() bool {
 	return address.IsLoopback()
 }
 
-// writeAllow closes the ports that aren't published to other machines, except to the callers under x-cube.
+// writeAllow declares the ports that the cluster's names lead to, and opens them to the callers under x-cube.
 func (s *service) writeAllow() {
 	key := s.key + "." + extensionKey + ".allow"
-	if len(s.allow) > 0 {
-		s.addClusterPorts(key)
+	if len(s.allow) > 0 || s.spreads {
+		s.addClusterPorts()
+	}
+	if len(s.allow) == 0 {
+		return
+	}
+	if !slices.ContainsFunc(s.ports, func(p *portRange) bool { return !p.onLoopback() }) {
+		s.refuse(key, "list the port that other jobs may use, as in expose: [5432]")
 	}
 	var entries []string
 	for _, entry := range s.allow {
@@ -161,29 +159,32 @@ func (s *service) writeAllow() {
 	}
 	for _, p := range s.ports {
 		switch {
-		case p.onLoopback():
-			p.block.attr("allow", "[]", 0)
 		case p.block.find("public") == nil && p.address == "":
 			p.block.attr("allow", list(entries), 0).named(key)
-		case len(entries) > 0: // Everyone can reach it, so callers in other namespaces may also use its name.
+		case !p.onLoopback(): // Everyone can reach it, so callers in other namespaces may also use its name.
 			p.block.attr("allow", `["*"]`, 0)
 		}
 	}
 }
 
-// addClusterPorts adds the ports that the service exposes.
-func (s *service) addClusterPorts(key string) {
+// addClusterPorts adds the ports that the service exposes. If the project spreads, that includes the published ones.
+func (s *service) addClusterPorts() {
+	if s.spec.NetworkMode == "none" {
+		return
+	}
 	for _, exposed := range s.spec.Expose {
 		number, protocol, _ := strings.Cut(exposed, "/")
 		to, err := strconv.Atoi(number)
 		if err != nil {
-			s.refuse(s.key+".expose", "allow needs single ports, got %s", short(exposed))
+			s.refuse(s.key+".expose", "allow and spread need single ports, got %s", short(exposed))
 			continue
 		}
-		s.clusterPort(to, cmp.Or(protocol, "tcp"), key)
+		s.clusterPort(to, cmp.Or(protocol, "tcp"), s.key+".expose")
 	}
-	reachable := func(p *portRange) bool { return !p.onLoopback() }
-	if !slices.ContainsFunc(s.ports, reachable) {
-		s.refuse(key, "list the port that other jobs may use, as in expose: [5432]")
+	for _, p := range slices.Clone(s.ports) {
+		// With allow, the port would be opened to other jobs, which only expose should do.
+		if s.spreads && p.onLoopback() && len(s.allow) == 0 {
+			s.clusterPort(p.to, p.protocol, s.key+".ports")
+		}
 	}
 }

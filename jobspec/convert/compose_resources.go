@@ -10,12 +10,13 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"cube/api"
+	"cube/jobspec"
 )
 
-// Compose reserves nothing by default. These amounts let a project of 50 services fit on the smallest machine.
+// These are what a service reserves by default.
 const (
-	leastCores                  = 0.01
-	leastMemory types.UnitBytes = 16 << 20
+	leastCores                  = jobspec.ComposeCPU / 1000.0
+	leastMemory types.UnitBytes = jobspec.ComposeMemory << 20
 )
 
 // These are Docker's defaults.
@@ -31,7 +32,9 @@ func (s *service) writeResources() {
 
 	// Cube weighs tasks by their reservations, so cpu_shares scales the reservation.
 	weight := float32(cmp.Or(s.spec.CPUShares, defaultCPUShares)) / defaultCPUShares
-	s.set(b, "cpu", cores(leastCores*weight), "cpu_shares")
+	if weight != 1 {
+		s.set(b, "cpu", cores(leastCores*weight), "cpu_shares")
+	}
 	quota := float32(s.spec.CPUQuota) / float32(cmp.Or(s.spec.CPUPeriod, defaultCPUPeriod))
 	if most := cmp.Or(float32(limits.NanoCPUs), s.spec.CPUS, quota); most > 0 {
 		s.set(b, "cpu_max", cores(max(most, leastCores)), "cpus")
@@ -39,8 +42,10 @@ func (s *service) writeResources() {
 
 	limit := max(0, cmp.Or(limits.MemoryBytes, s.spec.MemLimit))
 	memory := cmp.Or(reserved.MemoryBytes, s.spec.MemReservation, min(leastMemory, limit), leastMemory)
-	s.set(b, "memory", mebibytes(max(memory, api.MinMemory<<20)), "mem_reservation")
-	s.set(b, "memory_max", `"unlimited"`, "mem_limit")
+	if memory != leastMemory {
+		s.set(b, "memory", mebibytes(max(memory, api.MinMemory<<20)), "mem_reservation")
+		s.set(b, "memory_max", `"unlimited"`, "mem_limit")
+	}
 	if limit > 0 {
 		s.set(b, "memory_max", mebibytes(limit), "mem_limit")
 		// By default, Docker allows as much swap as memory.

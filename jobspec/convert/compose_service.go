@@ -23,6 +23,7 @@ type service struct {
 	key         string // such as services.web
 	task        *node
 	ports       []*portRange
+	hostPaths   []serviceMount            // including those from volumes_from
 	backups     map[string]map[string]any // by the path in the container
 	allow       []string                  // the other jobs that may call it
 	multiWriter []string                  // the targets that replicas may share
@@ -37,7 +38,9 @@ func (s *service) write() {
 	s.set(s.task, "user", quote(s.spec.User), "user")
 	s.set(s.task, "work_dir", quote(s.spec.WorkingDir), "working_dir")
 	s.set(s.task, "kill_signal", quote(s.spec.StopSignal), "stop_signal")
-	s.set(s.task, "kill_timeout", duration(s.spec.StopGracePeriod, 10*time.Second), "stop_grace_period")
+	if d := s.spec.StopGracePeriod; d != nil {
+		s.set(s.task, "kill_timeout", quote(brief.Duration(time.Duration(*d))), "stop_grace_period")
+	}
 	s.setMap(s.task, "env", s.spec.Environment.ToMapping(), "environment")
 	s.writePorts()
 	s.writeExtension()
@@ -50,14 +53,17 @@ func (s *service) write() {
 	s.writeSecretsAndConfigs()
 	s.writeDependencies()
 
-	update := s.task.block("update", "", 0)
-	update.attr("min_healthy_time", `"1s"`, 0)
-	// Stop the old version first, unless the service has a route. Only a route shows that two versions can run side by
-	// side. Also stop first if another service depends on this one: a second instance gets a new address, and a
-	// dependent such as nginx would keep using the old one.
+	// On a Docker network, a second instance gets a new address, and a dependent such as nginx would keep the old one.
 	dependent := func(o *service) bool { return o.spec.DependsOn[s.spec.Name].Condition != "" }
-	if s.task.find("route") == nil || slices.ContainsFunc(s.services, dependent) {
-		update.attr("order", quote(api.OrderStopFirst), 0)
+	if !s.spreads && slices.ContainsFunc(s.services, dependent) {
+		s.stopFirst()
+	}
+}
+
+// stopFirst makes an update stop the old instance first. That is the default for a service without a route.
+func (s *service) stopFirst() {
+	if s.task.find("route") != nil {
+		s.task.ensure("update", 0).attr("order", quote(api.OrderStopFirst), 0)
 	}
 }
 
@@ -82,25 +88,19 @@ func (s *service) add(kind, label, from string) *node {
 
 func (s *service) deploy() *types.DeployConfig { return cmp.Or(s.spec.Deploy, &types.DeployConfig{}) }
 
-func duration(d *types.Duration, fallback time.Duration) string {
-	if d != nil {
-		fallback = time.Duration(*d)
-	}
-	return quote(brief.Duration(fallback))
-}
-
 func (s *service) writeRestart() {
 	condition, attempts, _ := strings.Cut(s.spec.Restart, ":")
 	if p := s.deploy().RestartPolicy; p != nil {
 		condition = cmp.Or(p.Condition, "any")
 		attempts = fmt.Sprint(*cmp.Or(p.MaxAttempts, new(uint64)))
 	}
+	if slices.Contains([]string{"always", "unless-stopped", "any"}, condition) {
+		return
+	}
 	restart := s.add("restart", "", "restart")
 	switch condition {
 	case "", "no", "none":
 		restart.attr("condition", `"never"`, 0)
-		return
-	case "always", "unless-stopped", "any":
 	case "on-failure":
 		restart.attr("condition", `"on-failure"`, 0)
 		if n, err := strconv.Atoi(cmp.Or(attempts, "0")); err != nil {
@@ -113,7 +113,6 @@ func (s *service) writeRestart() {
 	default:
 		s.refuse(restart.what, `must be "no", always, unless-stopped or on-failure, got %q`, short(condition))
 	}
-	restart.attr("max_delay", `"1m"`, 0) // as in Docker
 }
 
 func (s *service) writeCheck() {
@@ -131,14 +130,10 @@ func (s *service) writeCheck() {
 		}
 		check.attr("type", `"exec"`, 0)
 		check.attr("command", s.expressionList(command), 0)
-		// These are Docker's defaults.
-		check.attr("interval", `"30s"`, 0)
-		check.attr("timeout", `"30s"`, 0)
-		check.attr("start_period", `"0s"`, 0)
 	}
 	setTime := func(name string, d *types.Duration, least time.Duration) {
 		if d != nil && *d != 0 {
-			s.set(check, name, duration(nil, max(time.Duration(*d), least)), "healthcheck."+name)
+			s.set(check, name, quote(brief.Duration(max(time.Duration(*d), least))), "healthcheck."+name)
 		}
 	}
 	setTime("interval", h.Interval, time.Second)
@@ -151,7 +146,6 @@ func (s *service) writeCheck() {
 
 func (s *service) writeDependencies() {
 	conditions := map[string]string{types.ServiceConditionStarted: api.DependRunning,
-		types.ServiceConditionHealthy:               api.DependHealthy,
 		types.ServiceConditionCompletedSuccessfully: api.DependComplete}
 	for _, name := range sortedKeys(s.spec.DependsOn) {
 		d, other := s.spec.DependsOn[name], s.service(name)
@@ -159,7 +153,9 @@ func (s *service) writeDependencies() {
 			continue
 		}
 		b := s.add("depends_on", other.task.label, "depends_on")
-		b.attr("condition", quote(conditions[d.Condition]), 0)
+		if d.Condition != types.ServiceConditionHealthy {
+			b.attr("condition", quote(conditions[d.Condition]), 0)
+		}
 		if !d.Required {
 			b.attr("required", "false", 0)
 		}

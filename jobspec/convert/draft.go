@@ -17,6 +17,7 @@ type node struct {
 	what      string   // path in the source
 	from, to  int      // line range in the most recent output
 	isBlock   bool
+	compact   bool   // of the root: a block with one attribute gets one line
 	keepOrder bool   // true if the keys are user-defined and must not be sorted
 	original  string // value before toggleQuotes changed it
 	rejected  string // validation error for the original value
@@ -120,6 +121,13 @@ func (n *node) remove(removed map[*node]bool) {
 	})
 }
 
+// dropEmpty deletes the blocks of the given types if they have no content.
+func (n *node) dropEmpty(kinds ...string) {
+	n.children = slices.DeleteFunc(n.children, func(c *node) bool {
+		return c.isBlock && len(c.children) == 0 && slices.Contains(kinds, c.key)
+	})
+}
+
 // nodesAtLine returns the nodes that span the given line in the most recent output, outermost first.
 func (n *node) nodesAtLine(line int) []*node {
 	for _, c := range n.children {
@@ -149,12 +157,12 @@ func title(path []*node) string {
 
 // render generates the task file and records each node's line range.
 func (n *node) render() []byte {
-	w := &writer{line: 1}
+	w := &writer{line: 1, compact: n.compact}
 	for _, note := range n.notes {
 		w.comment(note)
 	}
 	for i, c := range n.children {
-		if i > 0 || len(n.notes) > 0 {
+		if (i == 0 && len(n.notes) > 0) || (i > 0 && w.separates(c)) {
 			w.put("\n")
 		}
 		c.write(w)
@@ -164,7 +172,28 @@ func (n *node) render() []byte {
 
 type writer struct {
 	bytes.Buffer
-	line int
+	line    int
+	compact bool
+}
+
+// isOneLine reports whether a node is written on a single line, in a compact file.
+func (w *writer) isOneLine(n *node) bool {
+	if !w.compact || len(n.notes) > 0 || len(n.children) > 1 {
+		return false
+	}
+	if len(n.children) == 1 {
+		return !n.children[0].isBlock && w.isOneLine(n.children[0])
+	}
+	return !strings.Contains(n.value, "\n")
+}
+
+// separates reports whether an empty line goes before a node that is not the first. In a compact file, only jobs and
+// tasks get one.
+func (w *writer) separates(n *node) bool {
+	if w.compact {
+		return n.key == "job" || (n.key == "task" && n.isBlock)
+	}
+	return n.isBlock
 }
 
 func (w *writer) put(text string) {
@@ -204,9 +233,14 @@ func (n *node) write(w *writer) {
 		w.put(" {}\n")
 		return
 	}
+	if only := n.children[0]; w.isOneLine(n) {
+		only.from, only.to = w.line, w.line
+		w.put(" { " + only.key + " = " + only.value + " }\n")
+		return
+	}
 	w.put(" {\n")
 	for i, c := range n.ordered() {
-		if c.isBlock && i > 0 {
+		if i > 0 && w.separates(c) {
 			w.put("\n")
 		}
 		c.write(w)
@@ -241,9 +275,9 @@ func (n *node) ordered() []*node {
 // keyOrder returns the conventional order of keys in a task file. Unlisted keys come last.
 func keyOrder() []string {
 	return strings.Fields(`
-		type description default datacenters priority
+		type description default defaults together datacenters priority
 		crons time_zone prohibit_overlap payload meta_required meta_optional file
-		driver image pull count command context dockerfile target platform args user work_dir env_file sensitive
+		driver image pull count command context dockerfile target platform args aliases user work_dir env_file sensitive
 		max_run_duration shutdown_delay kill_signal kill_timeout
 		host static to public port
 		route path method headers body attempts interval timeout start_period success_before_passing

@@ -195,7 +195,7 @@ func (m *taskCount) countCompleted(s State) {
 	if !m.job.MayComplete(m.task) {
 		return
 	}
-	for slot := range uint32(m.task.Count) {
+	for slot := range uint32(m.job.CountOf(m.task)) {
 		if s.Completed(m.job.Name, m.task.Name, m.job.Version, slot) {
 			m.done++
 		}
@@ -219,7 +219,7 @@ func newCensus(s State, nodes int) *census {
 		if active && !j.Type.EveryNode() && j.Task(task) != nil {
 			at = int32(len(c.tasks))
 			t := j.Task(task)
-			c.tasks = append(c.tasks, taskCount{job: j, task: t, held: make([]uint64, t.Count/64+1)})
+			c.tasks = append(c.tasks, taskCount{job: j, task: t, held: make([]uint64, j.CountOf(t)/64+1)})
 			c.byJob[job] = append(c.byJob[job], at)
 		}
 		places[k] = at
@@ -234,7 +234,7 @@ func newCensus(s State, nodes int) *census {
 			continue
 		}
 		// After a scale-down, extra instances remain until the scheduler stops them.
-		surplus := int64(row.Slot) >= int64(c.tasks[at].task.Count)
+		surplus := int64(row.Slot) >= int64(c.tasks[at].job.CountOf(c.tasks[at].task))
 		slotTaken := false
 		if !surplus {
 			slotTaken = c.tasks[at].markSlot(row.Slot)
@@ -280,7 +280,7 @@ func (c *census) provablyFits(room *scheduler.Headroom, node int) bool {
 	for _, job := range jobs {
 		for _, at := range c.byJob[job] {
 			m := &c.tasks[at]
-			vacant := max(0, m.task.Count-m.live-m.done)
+			vacant := max(0, m.job.CountOf(m.task)-m.live-m.done)
 			if n := lost[at]; n+vacant > 0 {
 				wants = append(wants, scheduler.Demand{Job: m.job, Task: m.task, Count: n, Others: vacant})
 			}

@@ -17,7 +17,8 @@ import (
 //
 // Plan runs the scheduler twice. The first pass determines which instances can be updated in place and which must be
 // stopped. The second pass treats those stops as complete. It determines where the new instances would be placed and
-// which would not fit under any update order. Finally, the update itself is simulated step by step (see rollingUpdate).
+// which would not fit under any update order. Finally, the update itself is simulated step by step (see rollingUpdate),
+// which shows what visitors would notice, and whether it could only wait for itself.
 func Plan(s State, jobs []*api.Job, o scheduler.Options) *api.Forecast {
 	p := newPlanning(newDraft(s))
 	f := &api.Forecast{Index: s.Index()}
@@ -106,7 +107,7 @@ func (p *planning) submit(j *api.Job) api.JobForecast {
 	j = j.KeepCounts(old)
 	f := api.JobForecast{Name: j.Name, Version: p.NextVersion(j.Name), Changed: true, Diff: api.DiffJobs(old, j)}
 	assumed := *j
-	assumed.Holds = nil // The forecast is for the time after the release steps.
+	assumed.Unreleased, assumed.Holds = nil, nil // The forecast is for the time after the release steps.
 	assumed.Version, assumed.ModifyIndex = f.Version, p.Index()
 	reruns := model.Reruns(old, &assumed, p.State.Deployment(j.Name), p.State.Completed)
 	if old != nil {

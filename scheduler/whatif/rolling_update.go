@@ -17,52 +17,76 @@ import (
 const maxUpdateWork = 1_000_000
 
 // rollingUpdate simulates updates step by step, because the final state doesn't show whether old and new instances fit
-// side by side. It assumes that every new instance becomes healthy, and that canaries are promoted.
+// side by side. It assumes that every new instance becomes healthy, that release steps succeed, and that canaries are
+// promoted.
 type rollingUpdate struct {
 	*future
+	names  []string                     // of the jobs that change
 	placed map[string][]model.Placement // by job
 	// gaps records the downtime that each task incurs because of insufficient capacity.
 	gaps map[taskOf]*api.Gap
+	// served has the tasks with a healthy instance at the start, and down those of them that have none at some point.
+	// A renamed task is listed under its new name.
+	served, down map[taskOf]bool
 	// final is the plan computed after the update stopped making progress. It is nil if the simulation was cut short.
 	final *model.Plan
+	// blockedRelease is set if a release step only has room once the counts of its own version apply.
+	blockedRelease *api.Deadlock
 }
 
 type taskOf struct{ job, task string }
 
 // predictUpdates simulates the rolling updates for the named jobs and adds the results to f.
 func (p *planning) predictUpdates(f *api.Forecast, names []string, o scheduler.Options) {
-	var u *rollingUpdate
+	u := p.newRollingUpdate(names, time.Unix(0, o.Now))
+	stops := func(t api.TaskForecast) bool { return t.Replace+t.Stop > 0 }
+	if anyTask(f, stops) || u.awaitsRelease() {
+		u.run(o)
+	}
+	unplaced := func(t api.TaskForecast) bool { return t.Explanation != nil }
+	if !anyTask(f, unplaced) && u.deadlock() != nil {
+		later := p.newRollingUpdate(names, u.now)
+		later.finishBatchWork()
+		later.run(o)
+		f.Deadlock = later.deadlock()
+	}
 	for i := range f.Jobs {
-		for k := range f.Jobs[i].Tasks {
-			task := &f.Jobs[i].Tasks[k]
-			if task.Replace == 0 {
-				continue
+		job := &f.Jobs[i]
+		for k := range job.Tasks {
+			if job.Tasks[k].Replace > 0 {
+				u.describe(u.Job(job.Name), &job.Tasks[k])
 			}
-			if u == nil {
-				u = p.newRollingUpdate(names, time.Unix(0, o.Now))
-				u.run(names, o)
-			}
-			u.describe(u.Job(f.Jobs[i].Name), task)
+		}
+		if job.Changed {
+			f.RawDowntime = append(f.RawDowntime, u.disruptions(job)...)
 		}
 	}
 }
 
+func anyTask(f *api.Forecast, matches func(api.TaskForecast) bool) bool {
+	return slices.ContainsFunc(f.Jobs, func(j api.JobForecast) bool { return slices.ContainsFunc(j.Tasks, matches) })
+}
+
 func (p *planning) newRollingUpdate(names []string, now time.Time) *rollingUpdate {
-	u := &rollingUpdate{future: newFuture(p.State, now), placed: map[string][]model.Placement{},
-		gaps: map[taskOf]*api.Gap{}}
+	u := &rollingUpdate{future: newFuture(p.State, now), names: names, placed: map[string][]model.Placement{},
+		gaps: map[taskOf]*api.Gap{}, down: map[taskOf]bool{}}
 	for _, name := range names {
-		job := *p.Job(name)
-		job.Tasks = p.submitted[name].Tasks // Restore the task dependencies, since they affect the order of the update.
+		// Restore the dependencies and the release steps, since they affect the order of the update.
+		job, submitted := *p.Job(name), p.submitted[name]
+		job.Tasks = submitted.Tasks
+		job.Unreleased, job.Holds = submitted.Unreleased, submitted.Holds
+		job.KeptCounts = job.CountsToKeep(p.State.Job(name))
 		job.SubmittedAt = now
 		u.submit(&job)
 	}
+	u.served = u.healthyTasks()
 	return u
 }
 
-func (u *rollingUpdate) run(names []string, o scheduler.Options) {
+func (u *rollingUpdate) run(o scheduler.Options) {
 	o.Cache = &scheduler.Cache{}
 	for work := 0; work < maxUpdateWork; work += len(u.nodes) {
-		plan := scheduler.Schedule(u.future, u.evaluations(names), o)
+		plan := scheduler.Schedule(u.future, u.evaluations(u.names), o)
 		for i := range plan.Jobs {
 			p := &plan.Jobs[i]
 			u.noteGaps(p)
@@ -70,10 +94,47 @@ func (u *rollingUpdate) run(names []string, o scheduler.Options) {
 			u.apply(p)
 			work += 1 + len(u.instances[p.Job])
 		}
-		changed := u.advance(names)
-		if !changed && plan.Empty() {
+		u.noteDownTasks()
+		changed := u.advance(u.names)
+		if changed || !plan.Empty() {
+			continue
+		}
+		released := u.releaseNext(plan, o)
+		if !released {
 			u.final = plan
 			return
+		}
+	}
+}
+
+// healthyTasks returns the tasks that have an instance in rotation.
+func (u *rollingUpdate) healthyTasks() map[taskOf]bool {
+	healthy := map[taskOf]bool{}
+	for _, name := range u.names {
+		last := "" // The instances are sorted by task.
+		for _, i := range u.instances[name] {
+			if i.Task != last && i.Wanted() && i.Health == api.HealthHealthy {
+				healthy[taskOf{name, u.currentName(u.JobVersion(name, i.Version), i.Task)}] = true
+				last = i.Task
+			}
+		}
+	}
+	return healthy
+}
+
+// currentName returns the name that a task of a version has in the submitted one. It keeps its name if it is removed.
+func (u *rollingUpdate) currentName(version *api.Job, task string) string {
+	if t := version.RenamedIn(u.Job(version.Name), task); t != nil {
+		return t.Name
+	}
+	return task
+}
+
+func (u *rollingUpdate) noteDownTasks() {
+	healthy := u.healthyTasks()
+	for task := range u.served {
+		if !healthy[task] {
+			u.down[task] = true
 		}
 	}
 }

@@ -247,11 +247,7 @@ func (m *simulation) scale(s *api.ScaleAssumption) error {
 	if err != nil {
 		return err
 	}
-	scaled, task := *old, *old.Tasks[place]
-	task.Count = s.Count
-	scaled.Tasks = slices.Clone(old.Tasks)
-	scaled.Tasks[place] = &task
-	m.jobs[s.Job] = withoutDependencies(&scaled)
+	m.jobs[s.Job] = withoutDependencies(old.WithCount(place, s.Count))
 	m.change(s.Job)
 	return nil
 }

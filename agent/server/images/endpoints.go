@@ -178,7 +178,7 @@ func (s *Service) commit(ctx context.Context, p api.ImagePush, w api.WriteMeta) 
 	ref := api.ImageRef{Name: p.Name, Tag: p.Tag}
 	w = auditlog.About(w, ref.String(), auditlog.Fields("namespace", p.Namespace, "digest", p.Digest()))
 	put := &fsm.PutImage{ImagePush: p, Architecture: config.Architecture, Since: since,
-		ImageFacts: *api.FactsOfImage(config.Config.Volumes, config.Config.Env)}
+		ImageFacts: *api.FactsOfImage(config.Config.Volumes, config.Config.ExposedPorts, config.Config.Env)}
 	if _, err := s.replica.Apply(put, replica.WithoutRequestID(w)); err != nil {
 		return nil, err
 	}

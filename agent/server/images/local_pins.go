@@ -24,6 +24,8 @@ type localLookup struct {
 	machines int // how many the job may use, up to maxCandidates
 	// chosen is the node's ID if the job has no node yet, and could have got another.
 	chosen string
+	// lacking is the name of a node that a project may spread to, but that doesn't have the image.
+	lacking string
 }
 
 // localPins reports on the tags that follow their node.
@@ -35,8 +37,7 @@ type localPins struct {
 
 // followsNode reports whether a submission takes an image that was built or loaded on the node, as Compose does.
 func (u *tagUse) followsNode() bool {
-	composeProject := u.job.Together && u.job.AutoVolumes
-	return composeProject || u.task.Pull == api.PullNever
+	return u.job.AutoVolumes || u.task.Pull == api.PullNever
 }
 
 func (u *tagUse) wantsPull(pull api.PullPolicy) bool {
@@ -91,6 +92,9 @@ func (s *Service) pinLocalImages(ctx context.Context, jobs []*api.Job, pull api.
 				return pins, err
 			}
 		}
+		if l.lacking != "" {
+			return pins, refuseTask(u.job, u.task, fmt.Sprintf("image %s was built or loaded on %s, but the project spreads, and %s doesn't have it. Use build, or upload it with 'cube image push %[1]s'", *u.image, l.node, l.lacking))
+		}
 		pins.warnings = append(pins.warnings, u.localWarnings(l, pull)...)
 		if pin := u.chooseLocal(l, pull); pin != "" {
 			*u.image += "@" + pin
@@ -117,6 +121,7 @@ func (s *Service) lookUpLocal(ctx context.Context, u *tagUse, pull api.PullPolic
 	allows := scheduler.Allows(u.job, u.task)
 	nodes := slices.DeleteFunc(s.nodesToAsk(snapshot, q), func(n *api.Node) bool { return !n.Ready() || !allows(n) })
 	l.machines = countMachines(nodes)
+	allowed := nodes
 	if own := s.ownNode(snapshot, u.job); own != nil {
 		l.node = own.Name
 		if !s.mayAsk(own, q) {
@@ -137,10 +142,27 @@ func (s *Service) lookUpLocal(ctx context.Context, u *tagUse, pull api.PullPolic
 			if len(nodes) > 1 {
 				found.chosen = n.ID
 			}
+			if u.spreads() && api.IsLocalPin(answer.Pin) {
+				found.lacking = s.nodeWithout(ctx, allowed, q, answer.Pin)
+			}
 			return found
 		}
 	}
 	return l
+}
+
+// spreads reports whether the task is a Compose service that may run on any node.
+func (u *tagUse) spreads() bool { return u.job.AutoVolumes && !u.job.Together }
+
+// nodeWithout returns the name of a node that has another image under the tag, or none. It returns "" if all that
+// answer have the pinned one.
+func (s *Service) nodeWithout(ctx context.Context, nodes []*api.Node, q model.TagQuery, pin string) string {
+	for _, n := range nodes {
+		if answer, err := s.ask(ctx, n.ID, q); err == nil && answer.Pin != pin {
+			return n.Name
+		}
+	}
+	return ""
 }
 
 // preferNode steers a new project to the node that has its image. It uses an affinity, because a constraint would keep
@@ -245,7 +267,7 @@ func (u *tagUse) localWarnings(l localLookup, pull api.PullPolicy) (found []api.
 	if u.wantsPull(pull) {
 		found = append(found, wording.LocalImageNotPulled(job, image, l.node))
 	}
-	if l.machines > 1 && l.pin != u.localPin() {
+	if l.machines > 1 && l.pin != u.localPin() && !u.spreads() {
 		found = append(found, wording.LocalImageOfNode(job, image, l.node))
 	}
 	return found

@@ -126,10 +126,11 @@ func pinIn(v *api.Job, task *api.Task, tag string) (*api.Task, string) {
 }
 
 // sameInstance compares a stored task with a submitted one, which lacks digests, encryption, versions of secrets and
-// the volumes of Job.AutoVolumes.
+// the volumes and ports of Job.AutoVolumes.
 func sameInstance(v *api.Job, stored, submitted *api.Task) bool {
 	plain := func(t api.Task) *api.Task {
 		t.Volumes = slices.DeleteFunc(slices.Clone(t.Volumes), func(r api.VolumeRequest) bool { return r.PerInstance })
+		t.Ports = slices.DeleteFunc(slices.Clone(t.Ports), stored.ImageExposes)
 		t.Parts = slices.Clone(t.Parts)
 		for _, image := range t.ImageNames() {
 			if tag, _ := api.SplitPin(*image); tag != "" {

@@ -37,7 +37,7 @@ type imageReader struct {
 	purpose  Purpose
 }
 
-// readVolumes sets ImageVolumes and Databases throughout the jobs, whose images must have been pinned.
+// readVolumes sets ImageVolumes, ImagePorts and Databases throughout the jobs, whose images must have been pinned.
 func (s *Service) readVolumes(ctx context.Context, jobs []*api.Job, built []api.BuiltImage, p Purpose) error {
 	ctx, cancel := context.WithTimeout(ctx, volumesTimeout)
 	defer cancel()
@@ -69,6 +69,10 @@ func (s *Service) readVolumes(ctx context.Context, jobs []*api.Job, built []api.
 			r.task.Part(r.part).ImageVolumes = facts[i].Volumes
 		default:
 			r.task.ImageVolumes = facts[i].Volumes
+			r.task.ImagePorts = nil
+			if r.job.AutoVolumes {
+				r.task.ImagePorts = facts[i].Ports
+			}
 			databases[r.task] = facts[i].Database
 		}
 	}
@@ -86,7 +90,8 @@ func (r imageReader) read(ctx context.Context, built []api.BuiltImage) (*api.Ima
 			return &i.ImageFacts, nil
 		}
 		if i := slices.IndexFunc(built, func(b api.BuiltImage) bool { return b.Digest == digest }); i >= 0 {
-			return &api.ImageFacts{Volumes: cleanPaths(built[i].Volumes)}, nil
+			ports := api.ImagePortNames(built[i].Ports)
+			return &api.ImageFacts{Volumes: cleanPaths(built[i].Volumes), Ports: ports}, nil
 		}
 		return r.assumedFacts(), nil
 	case r.job.NoHost && !api.IsPinned(r.image): // A node's image of that name may belong to somebody else.
@@ -113,6 +118,7 @@ func (r imageReader) assumedFacts() *api.ImageFacts {
 	facts := &api.ImageFacts{Database: slices.Contains(current.Databases, r.task.Name)}
 	if !r.changed() || r.job.AutoVolumes {
 		facts.Volumes = r.before.ImageVolumes
+		facts.Ports = r.before.ImagePorts
 	}
 	return facts
 }
@@ -247,7 +253,8 @@ func (r imageReader) ask(ctx context.Context, nodes []*api.Node, from model.Imag
 			return nil, errPulling
 		case err == nil:
 			reported := cmp.Or(answer.Facts, &api.ImageFacts{})
-			return &api.ImageFacts{Volumes: cleanPaths(reported.Volumes), Database: reported.Database}, nil
+			return &api.ImageFacts{Volumes: cleanPaths(reported.Volumes), Ports: api.ImagePortNames(reported.Ports),
+				Database: reported.Database}, nil
 		case api.CodeOf(err) == api.CodeNotSupported:
 			return nil, err
 		}

@@ -13,7 +13,8 @@ import (
 )
 
 // SettleVolumes reads the VOLUMEs of the jobs' images, and refuses those that a task doesn't declare. With
-// Job.AutoVolumes, it adds volumes for them instead. It follows PinTags, modifies the jobs, and returns warnings.
+// Job.AutoVolumes, it adds volumes for them instead, and the images' ports if the job spreads. It follows PinTags,
+// modifies the jobs, and returns warnings.
 func (s *Service) SettleVolumes(ctx context.Context, jobs []*api.Job, built []api.BuiltImage,
 	p Purpose) (warnings []api.Problem, _ error) {
 	if err := s.readVolumes(ctx, jobs, built, p); err != nil {
@@ -21,7 +22,7 @@ func (s *Service) SettleVolumes(ctx context.Context, jobs []*api.Job, built []ap
 	}
 	for _, j := range jobs {
 		if j.AutoVolumes {
-			added, err := addVolumes(j, cmp.Or(s.replica.Snapshot().Job(j.Name), &api.Job{}))
+			added, err := addFromImages(j, cmp.Or(s.replica.Snapshot().Job(j.Name), &api.Job{}))
 			if err != nil {
 				return nil, err
 			}
@@ -75,8 +76,9 @@ func refuseTask(j *api.Job, t *api.Task, why string) error {
 		&api.FieldError{Path: []string{fmt.Sprintf("task %q", t.Name), "image"}, Err: errors.New(why)})
 }
 
-// addVolumes gives a volume to each undeclared VOLUME of a main container.
-func addVolumes(j, current *api.Job) (warnings []api.Problem, _ error) {
+// addFromImages gives a volume to each undeclared VOLUME of a main container. If the job spreads, it also adds the
+// ports that the images EXPOSE.
+func addFromImages(j, current *api.Job) (warnings []api.Problem, _ error) {
 	for _, t := range j.Tasks {
 		for _, path := range t.Undeclared(t.ImageVolumes) {
 			if near := t.Misplaced(path); near != nil {
@@ -88,6 +90,9 @@ func addVolumes(j, current *api.Job) (warnings []api.Problem, _ error) {
 				}
 			}
 			addVolume(j, t, path)
+		}
+		if !j.Together {
+			j.AddImagePorts(t)
 		}
 	}
 	return warnings, j.Validate()

@@ -69,7 +69,7 @@ func factsOf(i image.InspectResponse) *api.ImageFacts {
 	if i.Config == nil {
 		return &api.ImageFacts{}
 	}
-	return api.FactsOfImage(i.Config.Volumes, i.Config.Env)
+	return api.FactsOfImage(i.Config.Volumes, i.Config.ExposedPorts, i.Config.Env)
 }
 
 // checkImageVolumes refuses a VOLUME at which nothing is mounted. Docker would give it an anonymous volume, which ends

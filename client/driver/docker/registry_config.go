@@ -68,7 +68,7 @@ func registryFacts(ctx context.Context, image string, logIn bool) (*api.ImageFac
 	if err := r.read(ctx, "blobs", manifest.Config.Digest.String(), &config); err != nil {
 		return nil, err
 	}
-	return api.FactsOfImage(config.Config.Volumes, config.Config.Env), nil
+	return api.FactsOfImage(config.Config.Volumes, config.Config.ExposedPorts, config.Config.Env), nil
 }
 
 func openRepository(ctx context.Context, image string, logIn bool) (*repository, error) {

@@ -27,8 +27,8 @@ func (s *Server) searchedAnswer(client netip.Addr, query, reply *dns.Msg) int {
 		return dns.RcodeNameError
 	case m == nil || dns.IsSubDomain(zone, name+"."):
 		return s.observedAnswer(client, query, reply)
-	case slices.Contains(m.JobNames, name): // The task is down or on another network. No other job may answer for it.
-		return dns.RcodeNameError
+	case slices.Contains(m.JobNames, name): // No other job may answer for it.
+		return s.answerForOwnTask(client, m.NamesOf, name, reply)
 	case strings.Contains(name, "."):
 		rcode := s.observedAnswer(client, query, reply)
 		if rcode != dns.RcodeSuccess && s.search(client, m.NamesOf, name, reply) == dns.RcodeSuccess {
@@ -40,6 +40,16 @@ func (s *Server) searchedAnswer(client netip.Addr, query, reply *dns.Msg) int {
 		return rcode
 	}
 	return s.observedAnswer(client, query, reply)
+}
+
+// answerForOwnTask answers for a task of the caller's job that Docker doesn't know. It is down or on another network,
+// unless the job has stopped running together, and the caller is one of its old instances.
+func (s *Server) answerForOwnTask(client netip.Addr, job, task string, reply *dns.Msg) int {
+	name := api.ServiceName(job, task)
+	if service, err := s.lookup(client, name); err != nil || service.Spec().Together {
+		return dns.RcodeNameError
+	}
+	return s.answerInZone(client, name+"."+zone, reply)
 }
 
 // search looks for a name in a job and then in its namespace. It only changes reply if it finds the name.

@@ -52,9 +52,9 @@ func New(c Config) *Server {
 // closes both sockets. udp must be a *net.UDPConn.
 func (s *Server) Serve(ctx context.Context, udp net.PacketConn, tcp net.Listener) error {
 	group, ctx := errgroup.WithContext(ctx)
-	tcpServer := &dns.Server{Listener: deadlineListener{tcp}, Handler: dns.HandlerFunc(s.handle),
+	tcpServer := &dns.Server{Listener: deadlineListener{tcp}, Handler: s,
 		DecorateReader: newQueryReader}
-	for _, server := range []*dns.Server{newUDPServer(udp, s.handle, maxUDPQueries), tcpServer} {
+	for _, server := range []*dns.Server{newUDPServer(udp, s.ServeDNS, maxUDPQueries), tcpServer} {
 		server.NotifyStartedFunc = func() { // Calling Shutdown before this point would have no effect.
 			group.Go(func() error {
 				<-ctx.Done()
@@ -66,7 +66,8 @@ func (s *Server) Serve(ctx context.Context, udp net.PacketConn, tcp net.Listener
 	return group.Wait()
 }
 
-func (s *Server) handle(w dns.ResponseWriter, query *dns.Msg) {
+// ServeDNS answers one query. It implements dns.Handler.
+func (s *Server) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
 	client := w.RemoteAddr().(interface{ AddrPort() netip.AddrPort }).AddrPort().Addr().Unmap()
 	reply := new(dns.Msg).SetReply(query)
 	reply.RecursionAvailable = true

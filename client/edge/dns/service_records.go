@@ -82,12 +82,22 @@ func (s *Server) answerInZone(client netip.Addr, name string, reply *dns.Msg) in
 }
 
 func (s *Server) lookup(client netip.Addr, name string) (*table.Service, error) {
+	name = withTaskLabel(name)
 	if !wellFormed(name) {
 		return nil, table.ErrNotFound
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), queryTimeout)
 	defer cancel()
 	return s.config.Table.LookupFor(ctx, client, api.ResolveServiceName(s.namespaceOf(client), name))
+}
+
+// withTaskLabel lets a name of the form TASK.JOB[.NAMESPACE.ns] spell its task as a Compose file does, such as my_db.
+func withTaskLabel(name string) string {
+	if _, short := api.SplitServiceName("", name); strings.Count(short, ".") != 1 {
+		return name
+	}
+	task, rest, _ := strings.Cut(name, ".")
+	return api.HostLabel(task) + "." + rest
 }
 
 // namespaceOf returns the client's namespace. The node's own programs get the default namespace.

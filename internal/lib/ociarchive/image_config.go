@@ -18,8 +18,9 @@ type Config struct {
 	Architecture string
 	OS           string
 	Config       struct {
-		Volumes map[string]struct{}
-		Env     []string
+		Volumes      map[string]struct{}
+		ExposedPorts map[string]struct{}
+		Env          []string
 	}
 	RootFS struct {
 		Layers []string `json:"diff_ids"` // digests, base layer first

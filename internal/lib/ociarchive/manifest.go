@@ -47,7 +47,7 @@ func (a *Archive) useConfig(config entry) error {
 	}
 	a.Config = config.Blob
 	a.Architecture = c.Architecture
-	a.Volumes = api.ImageVolumePaths(c.Config.Volumes)
+	a.ImageFacts = *api.FactsOfImage(c.Config.Volumes, c.Config.ExposedPorts, c.Config.Env)
 	a.layers = c.RootFS.Layers
 	return nil
 }

@@ -25,8 +25,8 @@ const (
 type Archive struct {
 	Config       api.Blob
 	Architecture string
-	Volumes      []string // see api.ImageVolumePaths
-	Tags         []string // the image's tags in the archive, if any
+	api.ImageFacts
+	Tags []string // the image's tags in the archive, if any
 
 	layers  []string // digests, base layer first
 	partial bool     // some layers were left out on purpose; see Receiver

@@ -77,6 +77,7 @@ func (w *layoutWriter) service(s *model.Service) {
 	w.String(s.Job)
 	w.String(s.Task)
 	w.Bytes(s.Address.AsSlice())
+	w.Bool(s.Together)
 	w.Bool(s.Slot != nil)
 	if s.Slot != nil {
 		w.Varint(int64(*s.Slot))
@@ -114,6 +115,7 @@ func (w *layoutWriter) service(s *model.Service) {
 func (r *layoutReader) service() *model.Service {
 	s := &model.Service{Name: r.String(), Version: r.hash(), Missing: r.Bool(), Job: r.String(), Task: r.String()}
 	s.Address = r.address()
+	s.Together = r.Bool()
 	if r.Bool() {
 		s.Slot = new(int(r.Varint()))
 	}

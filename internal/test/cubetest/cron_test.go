@@ -186,6 +186,16 @@ func TestOnlyAUserRepeatsAScheduledRun(t *testing.T) {
 	})
 }
 
+func TestRepeatedRunDoesNotOverlapAnother(t *testing.T) {
+	withCronRun(t, nil, func(s *cronScene) {
+		s.endsAs(api.JobComplete, 1)
+		s.cube("task dispatch -detach report")
+		if said := s.cube("task restart -detach " + firstRun); !strings.Contains(said.err, "must not overlap") {
+			s.t.Errorf("got %+v, want a refusal", said)
+		}
+	})
+}
+
 func TestHungRunIsAProblem(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c, chat := newNotifyCluster(t, 1, func(a *Agent) { a.addWebhook(problemsOnly("ops")) })

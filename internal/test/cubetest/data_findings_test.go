@@ -351,9 +351,17 @@ func TestRebuiltServersRecognizeARecoveredCopy(t *testing.T) {
 
 func TestCopyThatAnOldVersionBeginsIsGuarded(t *testing.T) {
 	replay(t, func(o *operator, db *app) {
-		o.insist(o.edit(db, func(f *taskFile) { f.source = "other" }) + " -detach")
-		o.must("deployment fail db")
+		eligibility := func(flag string) {
+			for _, m := range o.Clients {
+				o.must("node eligibility " + flag + " " + m.Name)
+			}
+		}
+		eligibility("-disable") // The second instance is only placed once the update has failed.
 		o.must("task scale -detach db 2")
+		o.insist(o.edit(db, func(f *taskFile) { f.source, f.count = "other", 2 }) + " -detach")
+		o.must("deployment fail db")
+		eligibility("-enable")
+		o.pause(15)
 		o.refuses(o.edit(db, func(f *taskFile) { f.edit = "again" }), "-accept-loss db-data_db")
 		o.refuses("task restart db", "-accept-loss db-data_db")
 	})

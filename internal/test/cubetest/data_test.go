@@ -197,7 +197,10 @@ func (o *operator) getsNoWrites(a alarm) bool {
 		files, err := os.ReadDir(m.DataDir() + "/client/volumes/" + a.name)
 		return err == nil && len(files) == 0
 	})
-	return len(writers) == 0 && (isEmpty || strings.Contains(a.text, "failed: the volume is empty") ||
+	isElsewhere := a.kind == api.KindBackupBehind && slices.ContainsFunc(o.apps, func(db *app) bool {
+		return db.volume == a.name && db.destination != "/data"
+	})
+	return len(writers) == 0 && (isEmpty || isElsewhere || strings.Contains(a.text, "failed: the volume is empty") ||
 		strings.Contains(a.text, `the volume doesn't hold all of "/data"`))
 }
 

@@ -46,7 +46,7 @@ func TestUpdateOrder(t *testing.T) {
 
 	const static = "static = 18131"
 	next = file(static, "")
-	f.says(1, "web will be down until a new instance is ready, because the task uses static port", "task", "plan", next)
+	f.says(1, "No instance runs until a new one is ready, because the task uses static port", "task", "plan", next)
 	f.does("task", "run", next)
 
 	next = file(static, `order = "start-first"`)

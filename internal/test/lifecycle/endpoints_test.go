@@ -56,7 +56,8 @@ func (w *world) checkEndpoints(s *fsm.Snapshot) {
 		for row := range s.JobRows(job.Name) {
 			row.Task = s.ServedTask(&row)
 			name, task := api.ServiceName(row.Job, row.Task), job.Task(row.Task)
-			if job.Parent != "" || task == nil || len(task.Ports) == 0 {
+			hasName := task != nil && len(task.Ports) > 0
+			if job.Parent != "" || (!hasName && !hasOldPorts(s, row.Job, row.Task)) {
 				continue
 			}
 			if !slices.Contains(names, name) {
@@ -82,6 +83,16 @@ func (w *world) checkEndpoints(s *fsm.Snapshot) {
 			w.fatalf("%s has the endpoints %q, want %q", name, got, want[name])
 		}
 	}
+}
+
+// hasOldPorts reports whether a task has a wanted instance with ports. It then keeps its name, in any version.
+func hasOldPorts(s *fsm.Snapshot, job, task string) bool {
+	for row := range s.JobRows(job) {
+		if row.Task == task && row.Wanted() && len(s.JobVersion(job, row.Version).Task(task).Ports) > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // checkServersAgree checks that a server that starts from a snapshot gives the same answers, including the versions.

@@ -43,7 +43,7 @@ func isNeeded(s *fsm.Snapshot, b *api.VolumeBinding) bool {
 		return false
 	}
 	t := j.Task(b.Task) // nil if it was renamed
-	return t == nil || int(b.Slot) < t.Count
+	return t == nil || int(b.Slot) < j.CountOf(t)
 }
 
 // StoppedByDrain returns the names of the instances that have left a drained node, but can't run on another.

@@ -152,7 +152,7 @@ func (s *Service) explainRefusal(snapshot *fsm.Snapshot, v *api.RouteView) {
 	}
 }
 
-func scaledToZero(j *api.Job, t *api.Task) bool { return t.Count == 0 && !j.Type.EveryNode() }
+func scaledToZero(j *api.Job, t *api.Task) bool { return j.Slots(t) == 0 }
 
 func hasGateway(snapshot *fsm.Snapshot, j *api.Job, v *api.RouteView) bool {
 	g := v.Route.Gateway()

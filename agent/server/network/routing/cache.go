@@ -15,6 +15,7 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/signal"
+	"cube/internal/model"
 )
 
 const (
@@ -96,10 +97,10 @@ func (c *Cache) sync() {
 		switch k.Table {
 		case fsm.TableAllocations:
 			row, _ := snapshot.Row(k.ID)
-			c.patch(k.ID, &row)
+			c.update(k.ID, &row)
 		case fsm.TableNodes:
 			for row := range snapshot.NodeAllRows(k.Key) {
-				c.patch(row.ID, &row)
+				c.update(row.ID, &row)
 			}
 			if f := c.followers[k.Key]; f != nil {
 				f.wake()
@@ -117,6 +118,14 @@ func (c *Cache) sync() {
 		for _, j := range c.jobs {
 			c.patchLost(j)
 		}
+	}
+}
+
+// update handles a change to an allocation. The row is empty if the allocation was deleted.
+func (c *Cache) update(id api.ID, row *model.AllocationRow) {
+	c.patch(id, row)
+	if j := c.jobs[row.Job]; j != nil && c.snapshot.HoldsName(row) {
+		j.invalidate() // This includes the names that don't resolve, and so belong to no service.
 	}
 }
 

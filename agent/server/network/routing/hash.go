@@ -32,6 +32,7 @@ func bit(b bool) uint64 {
 // versionOf returns the value of model.Service.Version.
 func versionOf(s *model.Service) uint64 {
 	h := mixString(mixString(mixString(0, s.Task), s.FullName()), string(s.Address.AsSlice()))
+	h = mix(h, bit(s.Together))
 	for _, p := range s.Ports {
 		h = mix(mixString(h, p.Label), uint64(p.At)<<2|bit(p.UDP)<<1|bit(p.CloseUnhealthy))
 		h = mix(h, uint64(len(p.Allow))<<1|bit(p.Allow != nil))

@@ -86,7 +86,7 @@ func (v *view) invalidate() {
 // the view belongs to an entry that is named after the address, where wakeAddresses finds it.
 func (c *Cache) resolve(v *view) (fsm.ServiceTarget, bool) {
 	if !v.address.IsValid() {
-		return c.snapshot.ResolveService(v.name)
+		return c.snapshot.ResolveForCallers(v.name)
 	}
 	target, ok := c.snapshot.ResolveAddress(v.address)
 	if owner := cmp.Or(target.Job, v.name); owner != v.job.name {
@@ -129,6 +129,7 @@ func (c *Cache) render(v *view) (*model.Service, time.Duration) {
 	}
 	out := &model.Service{Name: v.name, Job: target.Job, Task: target.Task, Ports: s.layout.ports}
 	out.Address = c.snapshot.ServiceAddress(target)
+	out.Together = c.snapshot.Job(target.Job).Together
 	named := c.snapshot.AddressedSlots(target.Job, target.Task)
 	if target.Slot != fsm.AllSlots {
 		out.Slot = new(target.Slot)

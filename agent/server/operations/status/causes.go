@@ -233,7 +233,7 @@ func (c *causes) dependencyOf(job, task string) *api.Problem {
 		return nil
 	}
 	for _, other := range j.WithDependencies(task)[1:] {
-		if p := c.outageOf(job, other); p != nil {
+		if p := c.outageOf(job, other); p != nil && !j.MustComplete(j.Task(other)) { // A migration serves nobody.
 			return p
 		}
 	}
@@ -259,7 +259,7 @@ func (c *causes) scan(j *api.Job) map[string]*taskState {
 	rows := slices.Collect(c.JobRows(j.Name))
 	for i, row := range rows {
 		t := j.Task(row.Task)
-		surplus := t == nil || (!j.Type.EveryNode() && int(row.Slot) >= t.Count)
+		surplus := t == nil || int(row.Slot) >= j.Slots(t)
 		if surplus {
 			continue
 		}

@@ -87,8 +87,8 @@ func taskMetrics(s *fsm.Snapshot, j *api.Job) []TaskMetrics {
 		out[0].Healthy = sum.Healthy
 	case fullyHealthy && !j.Type.EveryNode():
 		for i, t := range j.Tasks {
-			out[i].Wanted = t.Count
-			out[i].Healthy = t.Count
+			out[i].Wanted = j.CountOf(t)
+			out[i].Healthy = j.CountOf(t)
 		}
 	default:
 		countSlots(s, j, out)
@@ -102,7 +102,7 @@ func countSlots(s *fsm.Snapshot, j *api.Job, out []TaskMetrics) {
 	for i, t := range j.Tasks {
 		index[t.Name] = i
 		if !j.Type.EveryNode() {
-			out[i].Wanted = t.Count
+			out[i].Wanted = j.CountOf(t)
 		}
 	}
 	// The rows are ordered by slot. A slot counts once, even if it also has a canary.

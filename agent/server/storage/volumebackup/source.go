@@ -156,7 +156,7 @@ func (found sources) addSlots(s *fsm.Snapshot, task source, request int) {
 		if c, _ := s.VolumeCopy(b.NodeID, b.Volume); ok && c.ID == b.Copy {
 			v := task
 			v.slot, v.NodeID = slot, b.NodeID
-			v.active = !j.Stopped && int64(slot) < int64(v.task.Count)
+			v.active = !j.Stopped && int64(slot) < int64(j.CountOf(v.task))
 			found.add(s, v, b.Volume)
 		}
 	}

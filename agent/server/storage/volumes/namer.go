@@ -134,7 +134,7 @@ func (v namer) readsFirst(reader *api.Task, volume string) bool {
 // needsNoWriter reports whether the volume is the job's own even if no task writes to it. Otherwise, a reader waits for
 // a volume that somebody else provides.
 func (v namer) needsNoWriter(source string) bool {
-	return v.job.Together || v.job.SeedOf(source).Source != ""
+	return v.job.Together || v.job.AutoVolumes || v.job.SeedOf(source).Source != ""
 }
 
 // checkSingleWriters refuses tasks that name the same created volume without agreeing to share it. Whether they got one
@@ -396,17 +396,30 @@ func ToCreate(s *fsm.Snapshot, jobs ...*api.Job) (out []api.NewVolume) {
 	for _, j := range jobs {
 		for _, t := range j.Tasks {
 			for i, r := range t.Volumes {
-				lastSlot := uint32(max(t.Count, 1) - 1)
-				last := t.ForSlot(lastSlot).Volumes[i]
 				listed := slices.ContainsFunc(out, func(v api.NewVolume) bool { return v.Name == r.Source })
-				if !listed && (namer{s, j, nil}).isNew(last) {
+				if !listed && (namer{s, j, nil}).isNewInAnySlot(t, i) {
+					perSlot := t.Count > 1 && t.ForSlot(1).Volumes[i].Slot > 0
 					out = append(out, api.NewVolume{Name: r.Source, Task: t.Name, Seed: j.SeedOf(r.Source).Source,
-						PerInstance: last.Slot > 0 || j.Type.EveryNode()})
+						PerInstance: perSlot || j.Type.EveryNode()})
 				}
 			}
 		}
 	}
 	return out
+}
+
+// isNewInAnySlot reports whether an instance of t gets a new volume for the request with the given index.
+func (v namer) isNewInAnySlot(t *api.Task, request int) bool {
+	for slot := range uint32(max(t.Count, 1)) {
+		r := t.ForSlot(slot).Volumes[request]
+		if v.isNew(r) {
+			return true
+		}
+		if r.Slot != slot {
+			break // All slots have the same volume.
+		}
+	}
+	return false
 }
 
 func (v namer) isNew(r api.VolumeRequest) bool {

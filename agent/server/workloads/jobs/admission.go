@@ -40,7 +40,8 @@ type admission struct {
 func (s *Service) admit(ctx context.Context, a *admission) error {
 	steps := []func(context.Context, *admission) error{s.authorizeRun, s.adapt, s.authorizeUse, s.addUploads}
 	if !a.onlySeeds {
-		steps = append(steps, s.checkCluster, s.checkConsent, s.resolveImages, s.checkNodes, s.seal, s.checkState)
+		steps = append(steps, s.checkCluster, s.checkConsent, s.resolveImages, s.checkTogether, s.checkNodes, s.seal,
+			s.checkState)
 	}
 	for _, step := range steps {
 		if err := step(ctx, a); err != nil {
@@ -69,6 +70,7 @@ func (s *Service) adapt(ctx context.Context, a *admission) error {
 		if err := s.keepEnvValues(j); err != nil {
 			return err
 		}
+		j.Callees = j.FindCallees()
 	}
 	snapshot := s.replica.Snapshot()
 	preview, err := previews.Adapt(snapshot, a.sub.Namespace, a.jobs)
@@ -193,6 +195,7 @@ func (s *Service) seal(ctx context.Context, a *admission) error {
 	if a.sub == nil {
 		return nil
 	}
+	a.warnings = append(a.warnings, closedPortWarnings(snapshot, a.jobs)...) // It reads values that get sealed.
 	for _, j := range a.jobs {
 		j.DataPasswords = j.DatabaseSecrets(j.Tasks...)
 	}

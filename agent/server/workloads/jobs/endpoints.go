@@ -45,6 +45,10 @@ func (s *Service) register(ctx context.Context, sub api.Submission, w api.WriteM
 	if err := s.admitSubmission(ctx, a); err != nil {
 		return nil, err
 	}
+	downtime, err := s.forecastDowntime(ctx, a.jobs)
+	if err != nil {
+		return nil, err
+	}
 	w = auditlog.About(w, auditlog.DescribeJobs(a.jobs),
 		auditlog.Fields("digests-from", strings.Join(a.pins.Nodes, ","), "promoted-from", sub.From,
 			"accept-host-access", strings.Join(sub.AcceptHostAccess, ",")))
@@ -58,6 +62,7 @@ func (s *Service) register(ctx context.Context, sub api.Submission, w api.WriteM
 		return nil, explainRouteError(ctx, err, a.jobs...)
 	}
 	out.NewVolumes = volumes
+	out.Downtime = downtime
 	out.Warnings = a.warnings
 	out.Orphans = a.orphans
 	out.PreviewChanges = a.previewChanges
@@ -80,11 +85,12 @@ func (s *Service) ScaleJob(ctx context.Context, name string, r api.ScaleRequest,
 		scale := &fsm.ScaleJob{Name: name, Task: r.Task, Count: r.Count, CheckIndex: r.CheckIndex}
 		return s.replica.WriteJobs(scale, w)
 	}
+	j := s.replica.Snapshot().Job(name)
 	grows := func(t *api.Task) bool {
 		selected := r.Task == "" || r.Task == t.Name
-		return selected && r.Count > t.Count
+		return selected && r.Count > min(t.Count, j.CountOf(t))
 	}
-	if j := s.replica.Snapshot().Job(name); j != nil && slices.ContainsFunc(j.Tasks, grows) {
+	if j != nil && slices.ContainsFunc(j.Tasks, grows) {
 		if err := access.CheckJobTokens(api.PermissionsFrom(ctx), s.replica.Snapshot(), name); err != nil {
 			return nil, err
 		}

@@ -243,7 +243,7 @@ func (in *inspector) classifyInstance(s *troubledInstances, j *api.Job, row *mod
 		return
 	}
 	if len(j.Tasks) > 1 && !j.Type.EveryNode() {
-		desired = j.Task(row.Task).Count
+		desired = j.CountOf(j.Task(row.Task))
 	}
 	*group = wording.FailingInstances{Count: group.Count, Desired: desired, Row: *row, Status: status,
 		Node: in.NodeName(row.Node), Label: wording.TaskLabel(j, row.Task), Batch: j.Type.Completes()}
@@ -255,7 +255,7 @@ func shouldRun(j *api.Job, summary *api.JobSummary, row *model.AllocationRow) bo
 	if t == nil || row.Desired != api.DesiredRun {
 		return false
 	}
-	if !j.Type.EveryNode() && int(row.Slot) >= t.Count {
+	if int(row.Slot) >= j.Slots(t) {
 		return false
 	}
 	if isUnreachable(row) {

@@ -198,7 +198,7 @@ func jobInstances(snapshot *fsm.Snapshot, job *api.Job) iter.Seq[instance] {
 			}
 		}
 		for _, t := range job.Tasks {
-			if !fill(t.Name, uint32(t.Count)) {
+			if !fill(t.Name, uint32(job.CountOf(t))) {
 				return
 			}
 		}
@@ -227,7 +227,7 @@ func needsInstance(job *api.Job, task string, slot uint32) bool {
 		return false
 	}
 	t := job.Task(task)
-	return t != nil && int(slot) < t.Count
+	return t != nil && int(slot) < job.CountOf(t)
 }
 
 // shownRows returns the rows of a slot that count as instances, starting with the current instance. A stopped job keeps

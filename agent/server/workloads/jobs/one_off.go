@@ -82,15 +82,17 @@ func forecastReleases(f *api.Forecast, snapshot *fsm.Snapshot, jobs []*api.Job) 
 			}
 			task.RawRelease = reason.ReleaseWillRun.New()
 			if task.Replace+task.InPlace+task.Keep > 0 {
-				task.RawRelease = reason.Join(task.RawRelease, singleWriterNote(j.Task(task.Task)))
+				note := singleWriterNote(j.Task(task.Task), snapshot.Job(j.Name))
+				task.RawRelease = reason.Join(task.RawRelease, note)
 			}
 		}
 	}
 }
 
-func singleWriterNote(t *api.Task) (note api.Reason) {
+func singleWriterNote(t *api.Task, current *api.Job) (note api.Reason) {
 	for _, v := range t.Mounts() {
-		if !v.OneWriter() {
+		excluded := slices.ContainsFunc(current.Tasks, func(old *api.Task) bool { return old.Excludes(v) })
+		if !v.OneWriter() && !excluded {
 			continue
 		}
 		switch {

@@ -62,7 +62,7 @@ func taskOverviews(snapshot *fsm.Snapshot, job *api.Job) []api.TaskOverview {
 		tasks[t.Name] = &api.TaskOverview{Name: t.Name, Runs: cmp.Or(api.ShortImage(t.Image), t.Command),
 			States: map[api.InstanceState]int{}}
 		if !job.Type.EveryNode() {
-			tasks[t.Name].Count = t.Count
+			tasks[t.Name].Count = job.CountOf(t)
 		}
 	}
 	slots := 0

@@ -31,6 +31,9 @@ func (s *Service) PlanJobs(ctx context.Context, sub api.Submission) (*api.Foreca
 	f, err := scheduling.OnLeader(ctx, s.scheduling,
 		func(snapshot *fsm.Snapshot, o scheduler.Options) (*api.Forecast, error) {
 			f := whatif.Plan(snapshot, jobs, o)
+			if f.Deadlock != nil {
+				return nil, wording.DeadlockError(f.Deadlock)
+			}
 			forecastReleases(f, snapshot, jobs)
 			wording.PlainForecast(f)
 			warnAboutMaximums(f, snapshot, jobs, o)
@@ -46,6 +49,65 @@ func (s *Service) PlanJobs(ctx context.Context, sub api.Submission) (*api.Foreca
 		s.volumes.WarnAboutLosses(ctx, f, &fsm.RegisterJobs{Jobs: jobs, Set: setOf(ctx, sub)})
 	}
 	return f, err
+}
+
+// maxForecastInstances keeps the forecast from slowing down the submission of large jobs. A plan has no such limit.
+const maxForecastInstances = 1000
+
+// forecastDowntime returns what visitors will notice of admitted jobs, or the error for a submission that could only
+// wait for itself.
+func (s *Service) forecastDowntime(ctx context.Context, admitted []*api.Job) (string, error) {
+	services := servicesToForecast(s.replica.Snapshot(), admitted)
+	if len(services) == 0 {
+		return "", nil
+	}
+	forecast := func(snapshot *fsm.Snapshot, o scheduler.Options) (string, error) {
+		stored, err := snapshot.CheckSubmission(services)
+		if err != nil {
+			return "", nil // The write is refused with this error.
+		}
+		return downtimeOf(whatif.Plan(snapshot, stored, o))
+	}
+	return scheduling.OnServer(ctx, s.scheduling, nil, forecast)
+}
+
+// forecastRevert is like forecastDowntime, for the versions that a revert brings back.
+func (s *Service) forecastRevert(ctx context.Context, targets []*api.Job) (string, error) {
+	services := servicesToForecast(s.replica.Snapshot(), targets)
+	if len(services) == 0 {
+		return "", nil
+	}
+	forecast := func(snapshot *fsm.Snapshot, o scheduler.Options) (string, error) {
+		return downtimeOf(whatif.Plan(snapshot, services, o))
+	}
+	return scheduling.OnServer(ctx, s.scheduling, nil, forecast)
+}
+
+func downtimeOf(f *api.Forecast) (string, error) {
+	if f.Deadlock != nil {
+		return "", wording.DeadlockError(f.Deadlock)
+	}
+	return wording.Downtime(f.RawDowntime), nil
+}
+
+// servicesToForecast returns the jobs that keep running, or nil if a forecast has nothing to find or takes too long.
+func servicesToForecast(snapshot *fsm.Snapshot, jobs []*api.Job) []*api.Job {
+	services := slices.DeleteFunc(slices.Clone(jobs), func(j *api.Job) bool { return j.Type.Completes() })
+	interacts := func(j *api.Job) bool { return tasksInteract(snapshot.Job(j.Name), j) }
+	if !slices.ContainsFunc(services, interacts) || mostInstances(services) > maxForecastInstances {
+		return nil
+	}
+	return services
+}
+
+// tasksInteract reports whether a running job has tasks that somebody can call or wait for. current may be nil.
+func tasksInteract(current, next *api.Job) bool {
+	if current == nil || current.Stopped {
+		return false
+	}
+	return current.Together || slices.ContainsFunc(slices.Concat(current.Tasks, next.Tasks), func(t *api.Task) bool {
+		return len(t.Ports)+len(t.Volumes)+len(t.DependsOn) > 0 || t.Release != nil
+	})
 }
 
 func (s *Service) planSeeds(ctx context.Context, sub api.Submission) (*api.Forecast, error) {

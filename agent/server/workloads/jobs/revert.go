@@ -34,7 +34,8 @@ func (s *Service) PlanRevert(ctx context.Context, name string, r api.RevertReque
 		}
 		out.Jobs = append(out.Jobs, one)
 	}
-	return out, nil
+	out.Downtime, err = s.forecastRevert(ctx, plan.Targets())
+	return out, err
 }
 
 // RevertJob implements api.History.

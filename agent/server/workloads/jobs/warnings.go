@@ -44,10 +44,12 @@ func withoutRepeats(found []api.Problem) []api.Problem {
 	})
 }
 
+// maxWarnings limits each kind of warning about the names in a file.
+const maxWarnings = 10
+
 // allowWarnings finds the entries of allow lists that name nothing. It skips other namespaces, whose jobs the submitter
 // may not see.
 func allowWarnings(before *fsm.Snapshot, jobs []*api.Job) (found []api.Problem) {
-	const maxWarnings = 10
 	submitted := map[string]*api.Job{}
 	for _, j := range jobs {
 		submitted[j.Name] = j
@@ -75,6 +77,40 @@ func allowWarnings(before *fsm.Snapshot, jobs []*api.Job) (found []api.Problem) 
 		}
 	}
 	return found
+}
+
+// closedPortWarnings finds the tasks that have the address of another job's task, which would refuse them. A nightly
+// job would otherwise only find out at night. Like allowWarnings, it skips other namespaces.
+func closedPortWarnings(before *fsm.Snapshot, jobs []*api.Job) (found []api.Problem) {
+	submitted := map[string]*api.Job{}
+	for _, j := range jobs {
+		submitted[j.Name] = j
+	}
+	for _, j := range jobs {
+		for _, t := range j.Tasks {
+			caller := api.SlotName{Job: j.Name, Task: t.Name}
+			for _, m := range t.ServicesInEnv() {
+				target, _ := fsm.ParseServiceName(m.Name)
+				owner := cmp.Or(submitted[target.Job], before.Job(target.Job))
+				if owner == nil || owner.Name == j.Name || owner.Namespace() != j.Namespace() {
+					continue
+				}
+				_, callee := target.In(owner)
+				if callee != nil && len(found) < maxWarnings && isClosedTo(caller, owner, callee, m.Port) {
+					found = append(found, wording.ClosedTaskWarning(caller, owner, callee))
+				}
+			}
+		}
+	}
+	return withoutRepeats(found)
+}
+
+// isClosedTo reports whether a task has no port with the number that the caller may use. 0 stands for any number.
+func isClosedTo(caller api.SlotName, j *api.Job, t *api.Task, number int) bool {
+	return !slices.ContainsFunc(t.Ports, func(p api.Port) bool {
+		matches := number == 0 || p.ServicePort() == 0 || p.Count > 1 || p.ServicePort() == number
+		return matches && !j.IsLocalOnly(p) && p.Allow.Allows(j.Name, caller)
+	})
 }
 
 // envFileWarnings says where values came from, if the submitter may expect otherwise.

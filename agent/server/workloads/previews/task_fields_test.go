@@ -69,6 +69,8 @@ var taskFields = []struct{ field, sample, instance, oneOff, preview string }{
 	{"Config", `{"privileged": true}`, replaces, inherited, refused},
 	{"SharedMounts", `[{"Name": "media"}]`, replaces, inherited, refused},
 	{"ImageVolumes", `["/data"]`, inPlace, dropped, kept},
+	{"ImagePorts", `["80/tcp"]`, inPlace, dropped, kept},
+	{"Aliases", `["cache"]`, inPlace, dropped, kept},
 	{"Pull", `"always"`, inPlace, dropped, kept},
 	{"Parallel", `2`, inPlace, dropped, kept},
 	{"API", `{"Role": "ci"}`, replaces, dropped, kept},

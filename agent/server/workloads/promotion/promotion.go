@@ -211,6 +211,7 @@ func (p *Promotion) take(j, source *api.Job, ref api.ImageRef, built api.BuiltIm
 	}
 	built.Digest, built.Architecture = image.Digest(), image.Architecture
 	built.Volumes = image.Volumes
+	built.Ports = image.Ports
 	p.Built = append(p.Built, built)
 	p.copies = append(p.copies, imageCopy{image.Namespace, api.ImagePush{Namespace: string(j.RootNamespace()),
 		Name: cmp.Or(ref.Name, image.Name), Tag: ref.Tag, ImageManifest: image.ImageManifest}})

@@ -143,7 +143,7 @@ func (j *judge) countSlots() (healthy, failing map[string]int) {
 	good := map[slot]bool{} // false for a slot with a hopeless instance; no entry for one that is still starting
 	for _, a := range j.Allocations {
 		t, s := j.Job.Task(a.Task), slot{a.Task, a.Slot}
-		wanted := t != nil && a.Slot < t.Count && a.Desired == api.DesiredRun
+		wanted := t != nil && a.Slot < j.Job.CountOf(t) && a.Desired == api.DesiredRun
 		if !wanted {
 			continue
 		}
@@ -152,7 +152,7 @@ func (j *judge) countSlots() (healthy, failing map[string]int) {
 		}
 	}
 	for _, t := range j.Job.Tasks {
-		for n := range t.Count {
+		for n := range j.Job.CountOf(t) {
 			if j.isCompleted(t, n) {
 				good[slot{t.Name, n}] = true
 			}
@@ -262,7 +262,8 @@ func (j *judge) reasons() (out []string) {
 			failing++
 		}
 	}
-	return slices.Concat(out, j.messages(cause), wording.Leftovers(len(j.surplus), j.outdated-failing, failing))
+	stopping := slices.DeleteFunc(slices.Clone(j.surplus), j.isOutdated) // A removed task may wait for a release step.
+	return slices.Concat(out, j.messages(cause), wording.Leftovers(len(stopping), j.outdated-failing, failing))
 }
 
 // messages returns what the instances that are not healthy say, once each, unless the cause already ends with it.

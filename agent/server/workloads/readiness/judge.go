@@ -173,18 +173,19 @@ func (j *judge) judgeTasks() {
 	}
 	healthy, failing := j.countSlots()
 	for _, t := range j.Job.Tasks {
+		count := j.Job.CountOf(t)
 		r := api.TaskReadiness{Task: t.Name, State: api.ReadinessWaiting,
-			Summary: fmt.Sprintf("task %q: %d of %d instances %s", t.Name, healthy[t.Name], t.Count, j.goal)}
+			Summary: fmt.Sprintf("task %q: %d of %d instances %s", t.Name, healthy[t.Name], count, j.goal)}
 		if !settled {
 			r.Summary += j.deploymentNote()
 		}
 		stopping := slices.ContainsFunc(j.surplus, func(a *api.Allocation) bool { return a.Task == t.Name })
 		switch {
-		case healthy[t.Name] == t.Count && !stopping:
+		case healthy[t.Name] == count && !stopping:
 			r.State = api.ReadinessReady
 		case settled:
 			continue
-		case !stopping && healthy[t.Name]+failing[t.Name]+j.notPlaced() >= t.Count && j.stalled():
+		case !stopping && healthy[t.Name]+failing[t.Name]+j.notPlaced() >= count && j.stalled():
 			r.State = api.ReadinessFailed
 		}
 		j.out.Tasks = append(j.out.Tasks, r)

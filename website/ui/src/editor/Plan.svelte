@@ -67,6 +67,7 @@
   {:else if error && problems.length === 0}
     <Failure {error} retry={() => review.check()} />
   {:else if forecast}
+    {#if forecast.Downtime}<Notice tone="warning"><Prose text={sentence(forecast.Downtime)} /></Notice>{/if}
     {#each forecast.Jobs as job (job.Name)}<JobPlan {job} />{/each}
     {#if forecast.Jobs.some((job) => job.Changed)}
       <p class="muted small">New images are only looked up in their registries when you run the file.</p>

@@ -90,6 +90,7 @@
       <Notice tone="error"><Prose text={sentence(message)} /></Notice>
     {/each}
   {/each}
+  {#if plan?.Downtime}<Notice tone="warning"><Prose text={sentence(plan.Downtime)} /></Notice>{/if}
   {#each plan?.Warnings ?? [] as warning}
     <Notice tone="warning">
       <Prose text={[sentence(warning.Summary), warning.Hint].filter(Boolean).join('. ')} />
