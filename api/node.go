@@ -74,9 +74,6 @@ type Node struct {
 	// MovingVolumes lists the volumes that tasks cannot use on this node because they are being moved. See
 	// VolumeMove.Locks.
 	MovingVolumes []string `json:",omitempty"`
-	// SpareCopies names the volumes whose copy here is CopyReplaced or CopyConflicting. They may have writes that
-	// exist nowhere else, so they stay until a user decides.
-	SpareCopies []string `json:",omitempty"`
 	// EdgeRecords lists the DNS records that the leader manages for the node.
 	EdgeRecords []EdgeRecord `json:",omitempty"`
 	// Restored means that the node has not registered since the cluster was restored.

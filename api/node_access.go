@@ -119,7 +119,7 @@ func (n *Node) LacksVolume(j *Job, r *VolumeRequest) Reason {
 	switch {
 	case slices.Contains(n.MovingVolumes, r.Source):
 		return reason.VolumeMoving.New(r.Source)
-	case slices.Contains(n.SpareCopies, r.Source):
+	case v != nil && v.State.IsSpare():
 		return reason.VolumeReplaced.New(r.Source)
 	case v == nil && r.CreatesIfMissing():
 		if len(n.Volumes) >= MaxNodeVolumes {

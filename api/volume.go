@@ -14,6 +14,8 @@ type NodeVolume struct {
 	Name string
 	Path string
 	CopyRecord
+	// State is set by the servers, from the volume's row. It is empty for a directory that no job has written to.
+	State    CopyState     `json:",omitempty"`
 	ReadOnly bool          `json:",omitempty"` // ReadOnly prevents all instances from writing to the volume.
 	Made     *VolumeOrigin `json:",omitempty"` // nil if the volume is defined in the node's configuration
 	// Namespaces lists the namespaces whose jobs may use the volume.

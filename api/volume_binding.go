@@ -108,7 +108,7 @@ func (b *VolumeBinding) Lacks(n *Node) Reason {
 		return ""
 	case n.ID != b.NodeID:
 		return reason.VolumeElsewhere.New(b.Volume, b.NodeName)
-	case n.Volume(b.Volume).Replaced:
+	case n.Volume(b.Volume).State == CopyReplaced:
 		return reason.VolumeReplaced.New(b.Volume)
 	case n.Volume(b.Volume).Emptied:
 		return reason.VolumeEmptied.New(b.Volume)

@@ -17,8 +17,9 @@ type CopyRecord struct {
 	Chosen time.Time `json:",omitzero"`
 	// Restore is the ID of the latest restore, import or recovery of the data. It goes along when the volume is moved.
 	Restore string `json:",omitempty"`
-	// Replaced means that the volume's instances have gone on without this copy. No task may use it.
-	Replaced bool `json:",omitempty"`
+	// MarkedReplaced is the node's note that the copy is CopyReplaced, for servers that forget it. Only the node and
+	// the volume's row read it. Everybody else asks NodeVolume.State.
+	MarkedReplaced bool `json:",omitempty"`
 	// LastWrite is when a file of a replaced copy last changed, or zero if that is unknown.
 	LastWrite time.Time `json:",omitzero"`
 	// Filled means that the volume has had files. That goes along when it is moved.
@@ -37,8 +38,9 @@ func (r CopyRecord) Continues(id string) bool { return r.ID == id || slices.Cont
 const MaxReplaces = 16
 
 func (r CopyRecord) equal(o CopyRecord) bool {
-	return r.ID == o.ID && r.Label == o.Label && slices.Equal(r.Replaces, o.Replaces) && r.Replaced == o.Replaced &&
-		r.Emptied == o.Emptied && r.StartedEmpty.Equal(o.StartedEmpty) && r.Chosen.Equal(o.Chosen)
+	return r.ID == o.ID && r.Label == o.Label && slices.Equal(r.Replaces, o.Replaces) &&
+		r.MarkedReplaced == o.MarkedReplaced && r.Emptied == o.Emptied &&
+		r.StartedEmpty.Equal(o.StartedEmpty) && r.Chosen.Equal(o.Chosen)
 }
 
 // TrashRetention is how long a node keeps data that was deleted or replaced. It covers a long weekend.

@@ -63,7 +63,6 @@ type VolumeView struct {
 	NodeID     string
 	NodeName   string
 	NodeStatus NodeStatus // "" if the node has been removed
-	State      CopyState  `json:",omitempty"` // empty for a directory that no job has written to
 	Hold       VolumeUsers
 	Claims     []VolumeClaim `json:",omitempty"` // non-terminal instances, sorted by name
 	// Gone is set if the volume is still in use or bound even though the node no longer reports it.
@@ -160,7 +159,7 @@ func (m *VolumeMove) Ended() bool { return m.Stage == MoveComplete || m.Stage ==
 // one of its two nodes until it ends, so the original and the copy are never in use at the same time.
 func (m *VolumeMove) Locks(node string) bool {
 	if m.Backup != nil && m.Stage == MoveSwitched {
-		return node == m.To // The other copy is among its node's SpareCopies.
+		return node == m.To // The other copy is replaced.
 	}
 	switch {
 	case m.Cancelable():

@@ -75,6 +75,10 @@ const (
 // IsHome reports whether a copy in this state keeps the volume's instances on its node.
 func (s CopyState) IsHome() bool { return s == CopyPending || s == CopyCurrent || s == CopyMissing }
 
+// IsSpare reports whether a copy in this state is a directory that no task may use. It may have writes that no other
+// copy has.
+func (s CopyState) IsSpare() bool { return s == CopyReplaced || s == CopyConflicting }
+
 func (v *Volume) find(match func(Copy) bool) *Copy {
 	if i := slices.IndexFunc(v.Copies, match); i >= 0 {
 		return &v.Copies[i]

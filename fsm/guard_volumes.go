@@ -24,7 +24,7 @@ func (t *tables) nodesWith(volume string) (nodes []*api.Node) {
 	t.nodes.rows.Scan(func(n nodeRow) bool {
 		v := n.node.Volume(volume)
 		hasOwnCopy := v != nil && !v.System
-		if hasOwnCopy && !slices.Contains(n.node.SpareCopies, volume) {
+		if hasOwnCopy && !v.State.IsSpare() {
 			nodes = append(nodes, n.node)
 		}
 		return true
@@ -158,7 +158,7 @@ func (c *comparison) owners(next *api.Job) {
 
 // endedLogs finds the continuous backups that have worked, and that a job would turn into ordinary ones.
 func (c *comparison) endedLogs(b api.VolumeBinding, m mount) {
-	row, _ := c.before.BackedUpVolume(VolumeCopy{VolumeKey{b.NodeID, b.Volume}, b.Copy})
+	row, _ := c.before.BackedUpVolumeAt(b.NodeID, b.Volume)
 	worked := slices.ContainsFunc(row.Stores, func(s VolumeStore) bool { return s.Log.Slot })
 	wasContinuous := worked && b.Use.Continuous
 	becomesOrdinary := m.backedUp && !m.continuous
@@ -264,12 +264,10 @@ func (c *comparison) conflictingCopies(m *api.VolumeMove) {
 func (c *comparison) removal(n *api.Node) {
 	for _, v := range n.Volumes {
 		bound := c.before.volumes.bindingsOnNode(n.ID, v.Name)
-		_, state := c.before.VolumeOfCopy(n.ID, v.Name, v.ID)
-		replaced := v.Replaced || state == api.CopyReplaced
-		if replaced && n.Status != api.NodeReady {
+		if v.State == api.CopyReplaced && n.Status != api.NodeReady {
 			continue
 		}
-		managed := v.Made != nil || state != ""
+		managed := v.Made != nil || v.State != ""
 		switch {
 		case len(bound) > 0 && c.before.mayHoldData(bound[0]),
 			!v.Empty && (managed || c.before.writtenBySystemJob(n, v)):

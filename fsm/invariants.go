@@ -610,7 +610,12 @@ func (c *checker) volumeRows() {
 	c.that(bindings == t.bySlot.Len() && bindings == t.byVolume.Len(), "a binding has no volume")
 	c.that(len(places) == t.byNode.Len(), "the index of copies has %d rows, want %d", t.byNode.Len(), len(places))
 	for n := range c.s.Nodes() {
-		c.that(slices.Equal(n.SpareCopies, c.s.spareCopies(n)), "node %s lists the wrong spare copies", n.Name)
+		for _, v := range n.Volumes {
+			c.that(v.State == c.s.stateOf(n.ID, &v), "volume %s on node %s has the wrong state", v.Name, n.Name)
+		}
+	}
+	for _, v := range c.s.BackedUpVolumes() {
+		c.that(v.Ref.ID != "", "backups belong to no volume with a home")
 	}
 }
 

@@ -188,7 +188,7 @@ func everyCommand() []*Command {
 		&MoveVolume{Volume: "data", From: "n1", To: "n2"}, &ReleaseVolume{Node: "n1", Volume: "data"},
 		&Resume{}, &HandOverVolume{From: "db", Source: "data", To: "new"},
 		&ReleaseWriteLocks{Node: "n1"}, &ReleaseHostPath{Node: "n1", Path: "/srv"},
-		&ScheduleVolumeBackups{VolumeCopy: dataOn("n1"), Every: 1}, &RecordVolumeBackup{To: "/backups"},
+		&ScheduleVolumeBackups{Volume: VolumeRef{Name: "data", ID: "1"}, Every: 1}, &RecordVolumeBackup{To: "/backups"},
 		&RecordVolumeLog{To: "/backups", Log: VolumeLog{On: true}},
 		&RecordSignOfLife{Term: 2}, &RestoreVolume{From: "n1", To: "n2"},
 		&RecordRehearsal{Lineages: map[string]string{"data": "1"}},

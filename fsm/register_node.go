@@ -70,7 +70,7 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 	node.EdgeRecords = nil
 	s.recordEdgeAddresses(&node)
 	node.MovingVolumes = s.volumes.locked(node.ID)
-	node.SpareCopies = s.spareCopies(&node)
+	s.setCopyStates(&node)
 	status, event := api.NodeInitializing, model.Event{Type: model.EventRegistered, Node: node.ID}
 	row, known := s.nodes.get(node.ID)
 	old := row.node

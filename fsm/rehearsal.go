@@ -26,7 +26,7 @@ type RecordRehearsal struct {
 
 func (c *RecordRehearsal) apply(s *state, _ string) Result {
 	for _, v := range s.volumes.backups.Items() {
-		if lineage, ok := c.Lineages[v.Volume]; ok && lineage == v.Lineage {
+		if lineage, ok := c.Lineages[v.Ref.Name]; ok && lineage == v.Lineage {
 			v.Rehearsal = c.Result
 			s.putBackedUp(v)
 		}

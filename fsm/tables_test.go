@@ -192,10 +192,10 @@ func otherTablesStory(t failer) *cluster {
 	c.volumeNodes("n1", "n2")
 	c.register(withVolume("db", 1, "data", api.AccessSingleWriter))
 	c.run("db", 1, "n1")
-	c.ok(&ScheduleVolumeBackups{VolumeCopy: dataOn("n1"), Every: time.Hour, Stores: []string{"/backups"}})
+	c.ok(&ScheduleVolumeBackups{Volume: c.dataOn("n1"), Every: time.Hour, Stores: []string{"/backups"}})
 	c.ok(&MoveVolume{Volume: "data", From: "n1", To: "n2"})
 	c.ok(&RaiseEpoch{})
-	newer := holder("n3", "host-n3", api.CopyRecord{ID: "newer", Replaces: []string{dataOn("n1").ID}})
+	newer := holder("n3", "host-n3", api.CopyRecord{ID: "newer", Replaces: []string{copyOn("n1")}})
 	newer.Orphans = []Orphan{{ID: 1 << 20}}
 	c.ok(newer)
 

@@ -70,7 +70,7 @@ func volumeStory(t failer) *cluster {
 	c.volumeNodes("n1", "n2", "n3")
 	c.ok(dbWith(withBackup))
 	first := c.run("db", 1, "n1")[0]
-	c.ok(&ScheduleVolumeBackups{VolumeCopy: dataOn("n1"), Every: time.Hour, Stores: []string{"/backups"}})
+	c.ok(&ScheduleVolumeBackups{Volume: c.dataOn("n1"), Every: time.Hour, Stores: []string{"/backups"}})
 	c.ok(c.backupResults(VolumeBackupResults{Synced: true, Repository: "first", Size: 7}))
 	advance := func(stages ...api.VolumeMoveStage) {
 		moves := c.m.Snapshot().VolumeMoves()

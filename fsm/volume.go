@@ -24,26 +24,26 @@ type volumeTables struct {
 	backups rowtree.Tree[BackedUpVolume]
 }
 
-// volumeRef is the key of a volume's row.
-type volumeRef struct {
+// VolumeRef is the key of a volume's row.
+type VolumeRef struct {
 	Name string
 	Kind api.VolumeKind `json:",omitempty"`
 	ID   string
 }
 
-func refOf(v *api.Volume) volumeRef { return volumeRef{v.Name, v.Kind, v.ID} }
+func refOf(v *api.Volume) VolumeRef { return VolumeRef{v.Name, v.Kind, v.ID} }
 
-func (r volumeRef) row() api.Volume {
+func (r VolumeRef) row() api.Volume {
 	return api.Volume{ID: r.ID, Name: r.Name, VolumeLabel: api.VolumeLabel{Kind: r.Kind}}
 }
 
-func (r volumeRef) compare(o volumeRef) int {
+func (r VolumeRef) compare(o VolumeRef) int {
 	return cmp.Or(cmp.Compare(r.Name, o.Name), cmp.Compare(r.Kind, o.Kind), cmp.Compare(r.ID, o.ID))
 }
 
 type volumeOnNode struct {
 	node   string
-	volume volumeRef
+	volume VolumeRef
 }
 
 func newVolumeTables() volumeTables {
@@ -66,7 +66,7 @@ func (t *volumeTables) copy() volumeTables {
 }
 
 // get returns the zero Volume if there is no such row, like the other lookups.
-func (t *volumeTables) get(r volumeRef) api.Volume {
+func (t *volumeTables) get(r VolumeRef) api.Volume {
 	v, _ := t.rows.Get(r.row())
 	return v
 }
@@ -87,13 +87,13 @@ func (t *volumeTables) set(v api.Volume) {
 
 func (t *volumeTables) named(name string, kind api.VolumeKind) []api.Volume {
 	same := func(v api.Volume) bool { return v.Name == name && v.Kind == kind }
-	return t.rows.While(volumeRef{Name: name, Kind: kind}.row(), same)
+	return t.rows.While(VolumeRef{Name: name, Kind: kind}.row(), same)
 }
 
 // volumesOnNode returns the volumes of a name that have a copy on a node. The name "" stands for all.
 func (t *volumeTables) volumesOnNode(node, name string) (all []api.Volume) {
 	same := func(o volumeOnNode) bool { return o.node == node && (name == "" || o.volume.Name == name) }
-	for _, o := range t.byNode.While(volumeOnNode{node, volumeRef{Name: name}}, same) {
+	for _, o := range t.byNode.While(volumeOnNode{node, VolumeRef{Name: name}}, same) {
 		all = append(all, t.get(o.volume))
 	}
 	return all
@@ -205,17 +205,13 @@ func (s *state) stepVolume(old api.Volume, e volume.Event) api.Volume {
 	}
 	s.volumes.set(v)
 	s.followHome(&v)
-	was, is := old.Home(), v.Home()
-	hasCreatedHome := is != nil && is.State != api.CopyPending
-	if was != nil && hasCreatedHome {
-		s.moveBackups(VolumeCopy{VolumeKey{was.NodeID, v.Name}, was.ID},
-			VolumeCopy{VolumeKey{is.NodeID, v.Name}, is.ID})
-		if was.NodeID != is.NodeID {
-			s.stopWithoutData(was.NodeID)
-		}
+	s.updateBackups(old, v)
+	is, created := homeOf(v)
+	if was := old.Home(); was != nil && created && was.NodeID != is.NodeID {
+		s.stopWithoutData(was.NodeID)
 	}
 	for _, c := range slices.Concat(old.Copies, v.Copies) {
-		s.noteSpareCopies(c.NodeID)
+		s.noteCopyStates(c.NodeID)
 	}
 	s.touch(WatchKey{Table: TableVolumes})
 	s.resourcesFreed()
@@ -239,9 +235,8 @@ func (c *ReleaseVolume) apply(s *state, _ string) Result {
 	stay := false
 	if n, _ := s.nodes.get(c.Node); s.controls(c.Node) && bound[0].State == api.CopyMissing {
 		found := n.node.Volume(c.Volume)
-		stay = found != nil && !found.Replaced
+		stay = found != nil && found.State != api.CopyReplaced
 	}
-	s.deleteBackedUp(VolumeKey{c.Node, c.Volume}) // Other data must never make these backups expire.
 	s.stepVolume(s.VolumeAt(c.Node, c.Volume), volume.Released{Stay: stay})
 	s.noteCopies(c.Node, false)
 	// Blocked evaluations would be retried anyway, but they would still report their original cause.

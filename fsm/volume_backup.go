@@ -13,21 +13,32 @@ import (
 // VolumeKey names a node's volume.
 type VolumeKey struct{ NodeID, Volume string }
 
-// VolumeCopy tells a volume from those that had its name on the same node earlier or later.
-type VolumeCopy struct {
-	VolumeKey
-	ID string `json:",omitempty"` // see api.CopyRecord
+// VolumeHome is a volume, and the place of its home. Only Ref is stored: the volume's row knows where it is.
+type VolumeHome struct {
+	Ref       VolumeRef
+	VolumeKey `json:"-"`
+	Copy      string `json:"-"` // see api.CopyRecord.ID
 }
 
-// CopyOf returns the identity of a node's volume.
-func CopyOf(node string, v *api.NodeVolume) VolumeCopy {
-	return VolumeCopy{VolumeKey{node, v.Name}, v.ID}
+// homeOf returns false unless a node has created the volume's home. The home may be missing now.
+func homeOf(v api.Volume) (_ VolumeHome, ok bool) {
+	home := v.Home()
+	if home == nil || home.State == api.CopyPending {
+		return VolumeHome{}, false
+	}
+	return VolumeHome{refOf(&v), VolumeKey{home.NodeID, v.Name}, home.ID}, true
+}
+
+// HomeAt returns the volume whose home is a node's directory, unless the node has yet to create it. The node and the
+// directory may be gone.
+func (t *tables) HomeAt(node, name string) (_ VolumeHome, ok bool) {
+	return homeOf(t.VolumeAt(node, name))
 }
 
 // BackedUpVolume sums up the backups of one volume. The stores know which backups exist; this row only saves asking
-// them. It follows the data through a move, and ends when the volume is gone.
+// them. It belongs to the volume's row, and ends when the volume gives up its home. See volume/DESIGN.md.
 type BackedUpVolume struct {
-	VolumeCopy
+	VolumeHome
 	// Lineage names the data. A move or a restore keeps it, and a volume that starts empty gets a new one.
 	Lineage string
 	// Restore and RestoredFrom are the IDs of the latest restore into the volume, and of its backup.
@@ -98,28 +109,24 @@ func (s VolumeStore) Status() api.VolumeBackupStatus {
 }
 
 func newBackedUpVolumes() rowtree.Tree[BackedUpVolume] {
-	return rowtree.New(func(a, b *BackedUpVolume) bool {
-		return cmp.Or(cmp.Compare(a.NodeID, b.NodeID), cmp.Compare(a.Volume, b.Volume)) < 0
-	})
+	return rowtree.New(func(a, b *BackedUpVolume) bool { return a.Ref.compare(b.Ref) < 0 })
 }
 
-// BackedUpVolume returns the row of a volume.
-func (t *tables) BackedUpVolume(c VolumeCopy) (BackedUpVolume, bool) {
-	if v, ok := t.volumes.backups.Get(BackedUpVolume{VolumeCopy: c}); ok && v.VolumeCopy == c {
-		return v, true
+// BackedUpVolume returns the backups of a volume. If it has had none, ok is false, and the result is the row that they
+// would start with.
+func (t *tables) BackedUpVolume(r VolumeRef) (_ BackedUpVolume, ok bool) {
+	v, ok := t.volumes.backups.Get(BackedUpVolume{VolumeHome: VolumeHome{Ref: r}})
+	v.VolumeHome, _ = homeOf(t.volumes.get(r))
+	if !ok {
+		v.Lineage = v.Copy
 	}
-	return BackedUpVolume{VolumeCopy: c, Lineage: c.ID}, false
+	return v, ok
 }
 
 func (s *state) putBackedUp(v BackedUpVolume) {
+	v.VolumeHome = VolumeHome{Ref: v.Ref}
 	s.volumes.backups.Set(v)
 	s.touch(WatchKey{Table: TableVolumes})
-}
-
-func (s *state) deleteBackedUp(k VolumeKey) {
-	if _, ok := s.volumes.backups.Delete(BackedUpVolume{VolumeCopy: VolumeCopy{VolumeKey: k}}); ok {
-		s.touch(WatchKey{Table: TableVolumes})
-	}
 }
 
 // changeStores stores v with change applied to each of its entries.
@@ -133,21 +140,17 @@ func (s *state) changeStores(v BackedUpVolume, change func(*VolumeStore)) {
 
 // ScheduleVolumeBackups sets how often a volume is backed up, and to which stores.
 type ScheduleVolumeBackups struct {
-	VolumeCopy
+	Volume VolumeRef
 	Every  time.Duration
 	Stores []string
 	Writer VolumeWriter `json:",omitzero"`
 	// Last asks for one more backup in each store that has a schedule. Every must be 0.
-	Last   bool `json:",omitempty"`
-	Forget bool `json:",omitempty"` // delete the row instead, because the volume is gone
+	Last bool `json:",omitempty"`
 }
 
 func (c *ScheduleVolumeBackups) apply(s *state, _ string) Result {
-	old, known := s.BackedUpVolume(c.VolumeCopy)
-	if c.Forget && known {
-		s.deleteBackedUp(c.VolumeKey)
-	}
-	if c.Forget || !s.HasVolumeCopy(c.VolumeCopy) {
+	old, _ := s.BackedUpVolume(c.Volume)
+	if old.Ref != c.Volume { // It has given up its home in the meantime.
 		return s.done()
 	}
 	v := old
@@ -193,10 +196,10 @@ func (s *VolumeStore) setInterval(every time.Duration, now time.Time) {
 // maxBackupError is the maximum size of a stored error, in bytes.
 const maxBackupError = 512
 
-// RecordVolumeBackup stores the results of the work on one store. It fails if the volume has been moved, released or
-// replaced in the meantime.
+// RecordVolumeBackup stores the results of the work on one store. It fails if the volume has been released or
+// restored in the meantime.
 type RecordVolumeBackup struct {
-	VolumeCopy
+	Volume           VolumeRef
 	Lineage, Restore string // as in the row when the work began
 	To               string
 	Results          VolumeBackupResults
@@ -205,11 +208,11 @@ type RecordVolumeBackup struct {
 }
 
 func (c *RecordVolumeBackup) apply(s *state, _ string) Result {
-	v, _ := s.BackedUpVolume(c.VolumeCopy)
+	v, _ := s.BackedUpVolume(c.Volume)
 	old, ok := v.Store(c.To)
 	sameData := v.Lineage == c.Lineage && v.Restore == c.Restore
 	if !ok || !sameData {
-		return refused(s.index, api.Errorf(api.CodeConflict, "volume %s was moved, released or replaced", c.Volume))
+		return refused(s.index, api.Errorf(api.CodeConflict, "volume %s was released or restored", c.Volume.Name))
 	}
 	r := c.Results
 	for _, text := range []*string{&r.Error, &r.CheckError, &r.Damage} {
@@ -225,7 +228,7 @@ func (c *RecordVolumeBackup) apply(s *state, _ string) Result {
 		}
 	})
 	backupChanged := r.LastID != old.LastID || r.Damage != old.Damage
-	if backupChanged && s.VolumeData(c.NodeID, c.Volume).Lost {
+	if backupChanged && s.VolumeData(v.NodeID, v.Volume).Lost {
 		s.resourcesFreed() // The advice in the slot's blocked evaluation depends on whether there is a good backup.
 	}
 	return s.done()
@@ -238,18 +241,22 @@ func (s *VolumeStore) finishLast(stopped, now time.Time) {
 	}
 }
 
-// moveBackups lets a volume's backups follow it to another copy.
-func (s *state) moveBackups(from, to VolumeCopy) {
-	v, ok := s.BackedUpVolume(from)
-	if !ok || from == to {
+// updateBackups adjusts a volume's backups to a change of its row.
+func (s *state) updateBackups(old, now api.Volume) {
+	v, ok := s.BackedUpVolume(refOf(&old))
+	if !ok {
 		return
 	}
-	s.deleteBackedUp(from.VolumeKey)
-	v.VolumeCopy = to
-	s.putBackedUp(v)
-	n, _ := s.nodes.get(to.NodeID)
-	found := n.node.Volume(to.Volume)
-	if found == nil || slices.Contains(n.node.MovingVolumes, to.Volume) {
+	if _, hasHome := homeOf(now); !hasHome { // Other data must never make these backups expire.
+		s.volumes.backups.Delete(BackedUpVolume{VolumeHome: VolumeHome{Ref: refOf(&old)}})
+		return
+	}
+	n, known := s.nodes.get(v.NodeID)
+	if !known || old.Home().ID == v.Copy {
+		return
+	}
+	found := n.node.Volume(v.Volume)
+	if found == nil || slices.Contains(n.node.MovingVolumes, v.Volume) {
 		return
 	}
 	if found.Restore != "" && found.Restore != v.Restore { // It was restored after the cluster's snapshot.
@@ -295,33 +302,20 @@ func (s *state) rewindVolumeBackups(r rewind) {
 	}
 }
 
-// VolumeCopy returns the volume that a node has under a name, or else the lost one that a slot is still bound to.
-func (t *tables) VolumeCopy(node, volume string) (VolumeCopy, bool) {
-	if n, ok := t.nodes.get(node); ok && n.node.Volume(volume) != nil {
-		return CopyOf(node, n.node.Volume(volume)), true
+// BackedUpVolumeAt is BackedUpVolume for the volume whose home is a node's directory.
+func (t *tables) BackedUpVolumeAt(node, volume string) (_ BackedUpVolume, ok bool) {
+	home, _ := t.HomeAt(node, volume)
+	return t.BackedUpVolume(home.Ref)
+}
+
+// BackedUpVolumes returns the volumes that are or were backed up, ordered by name.
+func (s *Snapshot) BackedUpVolumes() []BackedUpVolume {
+	all := s.volumes.backups.Items()
+	for i := range all {
+		all[i].VolumeHome, _ = homeOf(s.volumes.get(all[i].Ref))
 	}
-	for _, b := range t.volumes.bindingsOnNode(node, volume) {
-		if b.State != api.CopyPending {
-			return VolumeCopy{VolumeKey{node, volume}, b.Copy}, true
-		}
-	}
-	return VolumeCopy{}, false
+	return all
 }
-
-// HasVolumeCopy reports whether VolumeCopy would return c.
-func (t *tables) HasVolumeCopy(c VolumeCopy) bool {
-	current, ok := t.VolumeCopy(c.NodeID, c.Volume)
-	return ok && current == c
-}
-
-// BackedUpVolumeAt returns the row of the result of VolumeCopy.
-func (t *tables) BackedUpVolumeAt(node, volume string) (BackedUpVolume, bool) {
-	c, _ := t.VolumeCopy(node, volume)
-	return t.BackedUpVolume(c)
-}
-
-// BackedUpVolumes returns the volumes that are or were backed up, ordered by node and name.
-func (s *Snapshot) BackedUpVolumes() []BackedUpVolume { return s.volumes.backups.Items() }
 
 // VolumeBackups returns the status of a volume's backups in each store, or nil if it has never been backed up. The node
 // may be gone. The caller owns the result, which has the stores' addresses in To and possibly in its errors.

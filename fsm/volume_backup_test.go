@@ -9,23 +9,28 @@ import (
 	"cube/api/reason"
 )
 
-func dataOn(node string) VolumeCopy { return VolumeCopy{VolumeKey{node, "data"}, "copy-" + node} }
+func copyOn(node string) string { return "copy-" + node }
+
+func (c *cluster) dataOn(node string) VolumeRef {
+	home, _ := c.m.Snapshot().HomeAt(node, "data")
+	return home.Ref
+}
 
 // backedUpCluster is a boundCluster whose volume has a backup.
 func backedUpCluster(t *testing.T) *cluster {
 	c := boundCluster(t)
-	c.ok(&ScheduleVolumeBackups{VolumeCopy: dataOn("n1"), Every: time.Hour, Stores: []string{"/backups"}})
+	c.ok(&ScheduleVolumeBackups{Volume: c.dataOn("n1"), Every: time.Hour, Stores: []string{"/backups"}})
 	c.ok(c.backupResults(VolumeBackupResults{Synced: true, Repository: "first", Size: 7}))
 	return c
 }
 
 func (c *cluster) backupResults(r VolumeBackupResults) *RecordVolumeBackup {
-	v, _ := c.m.Snapshot().BackedUpVolume(dataOn("n1"))
-	return &RecordVolumeBackup{VolumeCopy: v.VolumeCopy, Lineage: v.Lineage, To: "/backups", Results: r}
+	v, _ := c.m.Snapshot().BackedUpVolume(c.dataOn("n1"))
+	return &RecordVolumeBackup{Volume: v.Ref, Lineage: v.Lineage, To: "/backups", Results: r}
 }
 
 func (c *cluster) backupStore(node string) VolumeStore {
-	v, _ := c.m.Snapshot().BackedUpVolume(dataOn(node))
+	v, _ := c.m.Snapshot().BackedUpVolume(c.dataOn(node))
 	store, _ := v.Store("/backups")
 	return store
 }
@@ -43,22 +48,34 @@ func (c *cluster) startRestore(from, to string, want ...api.LossKind) func(api.V
 
 func TestBackupsFollowAMove(t *testing.T) {
 	c := backedUpCluster(t)
-	late := c.backupResults(VolumeBackupResults{})
 	c.ok(&MoveVolume{Volume: "data", From: "n1", To: "n2"})
 	c.report(c.live("db")[0], api.PhaseComplete)
 	for _, stage := range []api.VolumeMoveStage{api.MoveCopying, api.MoveSwitched} {
 		c.ok(&AdvanceVolumeMove{ID: c.m.Snapshot().VolumeMoves()[0].ID, Stage: stage})
 	}
 	equal(t, "the repository", c.backupStore("n2").Repository, "first")
-	c.refused(api.CodeConflict, late)
 }
 
-func TestRecreatedVolumeHasNoBackups(t *testing.T) {
-	c, n := backedUpCluster(t), testNode("n1")
-	equal(t, "before", c.m.Snapshot().VolumeBackups("n1", "data")[0].Size, 7)
-	n.Volumes = []api.NodeVolume{{Name: "data", Path: "/data", Made: &api.VolumeOrigin{At: time.Unix(1, 0).UTC()}}}
-	c.ok(&RegisterNode{Node: n, Ready: true})
-	equal(t, "after", len(c.m.Snapshot().VolumeBackups("n1", "data")), 0)
+func TestBackupsOutliveEveryReport(t *testing.T) {
+	for name, reported := range map[string][]api.NodeVolume{
+		"no directory":      nil,
+		"another directory": {{Name: "data", Path: "/data", CopyRecord: api.CopyRecord{ID: "other"}}},
+		"emptied":           {{Name: "data", Path: "/data", CopyRecord: api.CopyRecord{ID: copyOn("n1"), Emptied: true}}},
+	} {
+		c, n := backedUpCluster(t), testNode("n1")
+		n.Volumes = reported
+		c.ok(&RegisterNode{Node: n, Ready: true})
+		equal(t, name, c.backupStore("n1").Repository, "first")
+	}
+}
+
+func TestReleaseEndsTheBackups(t *testing.T) {
+	c := backedUpCluster(t)
+	late := &ScheduleVolumeBackups{Volume: c.dataOn("n1"), Every: time.Hour, Stores: []string{"/backups"}}
+	c.ok(&NodesDown{Nodes: []string{"n1"}})
+	c.applyExpectingLoss(&ReleaseVolume{Node: "n1", Volume: "data"}, api.LossReleased, api.LossSecondWriter)
+	c.ok(late)
+	equal(t, "rows", len(c.m.Snapshot().BackedUpVolumes()), 0)
 }
 
 func TestClusterRestoreEndsRepositories(t *testing.T) {
@@ -98,7 +115,7 @@ func TestRestoreStopsInstancesAfterTheCheck(t *testing.T) {
 	c.report(id, api.PhaseComplete)
 	c.ok(stage(api.MoveCopying))
 	c.ok(stage(api.MoveSwitched))
-	c.ok(&ScheduleVolumeBackups{VolumeCopy: dataOn("n1"), Every: time.Hour, Stores: []string{"/backups"}})
+	c.ok(&ScheduleVolumeBackups{Volume: c.dataOn("n1"), Every: time.Hour, Stores: []string{"/backups"}})
 	c.refused(api.CodeConflict, late)
 	equal(t, "the repository", c.backupStore("n1").Repository, "")
 }
@@ -126,7 +143,7 @@ func TestEndingAWorkingLogNeedsConsent(t *testing.T) {
 	c.ok(dbWith(withBackup, continuous))
 	reverted := withBackupsOf(ordinary, c.m.Snapshot().Job("db"))
 	equal(t, "after an automatic revert", reverted[0].Volumes[0].Backup.Continuous, "postgres")
-	c.ok(&RecordVolumeLog{VolumeCopy: dataOn("n1"), Lineage: dataOn("n1").ID, To: "/backups",
+	c.ok(&RecordVolumeLog{Volume: c.dataOn("n1"), Lineage: copyOn("n1"), To: "/backups",
 		Log: VolumeLog{On: true, Slot: true}})
 	c.applyExpectingLoss(dbWith(withBackup), api.LossContinuous)
 }

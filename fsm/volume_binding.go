@@ -15,13 +15,13 @@ import (
 type slotBinding struct {
 	Job, Task string
 	Slot      uint32
-	Volume    volumeRef
+	Volume    VolumeRef
 	Borrowed  bool          `json:",omitempty"`
 	Use       api.VolumeUse `json:",omitzero"`
 }
 
 func bindingOf(b api.VolumeBinding) slotBinding {
-	return slotBinding{b.Job, b.Task, b.Slot, volumeRef{b.Volume, b.Label.Kind, b.VolumeID}, b.Borrowed, b.Use}
+	return slotBinding{b.Job, b.Task, b.Slot, VolumeRef{b.Volume, b.Label.Kind, b.VolumeID}, b.Borrowed, b.Use}
 }
 
 func (b *slotBinding) compare(o *slotBinding) int {
@@ -55,13 +55,13 @@ func (t *volumeTables) scanBindings(first slotBinding, match func(slotBinding) b
 
 // bindingsOfJob returns a job's bindings for the volumes of a name. The name "" stands for all.
 func (t *volumeTables) bindingsOfJob(job, name string) []api.VolumeBinding {
-	return t.scanBindings(slotBinding{Job: job, Volume: volumeRef{Name: name}}, func(b slotBinding) bool {
+	return t.scanBindings(slotBinding{Job: job, Volume: VolumeRef{Name: name}}, func(b slotBinding) bool {
 		return b.Job == job && (name == "" || b.Volume.Name == name)
 	})
 }
 
 func (t *volumeTables) bindingsOfSlotNumber(job string, slot uint32, name string) []api.VolumeBinding {
-	return t.scanBindings(slotBinding{Job: job, Slot: slot, Volume: volumeRef{Name: name}}, func(b slotBinding) bool {
+	return t.scanBindings(slotBinding{Job: job, Slot: slot, Volume: VolumeRef{Name: name}}, func(b slotBinding) bool {
 		return b.Job == job && b.Slot == slot && b.Volume.Name == name
 	})
 }

@@ -22,7 +22,7 @@ func (c *cluster) volumeNodes(ids ...string) {
 	for _, id := range ids {
 		n := testNode(id)
 		n.Volumes = []api.NodeVolume{{Name: "const", Path: "/const", ReadOnly: true},
-			{Name: "data", Path: "/data", CopyRecord: api.CopyRecord{ID: dataOn(id).ID}}}
+			{Name: "data", Path: "/data", CopyRecord: api.CopyRecord{ID: copyOn(id)}}}
 		c.ok(&RegisterNode{Node: n, Ready: true})
 	}
 }

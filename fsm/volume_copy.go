@@ -45,7 +45,7 @@ func (s *state) noteCopies(node string, restored bool) {
 			s.stepVolume(v, volume.Unseen{Node: node})
 		}
 	}
-	s.noteSpareCopies(node)
+	s.noteCopyStates(node)
 }
 
 func (s *state) noteCopy(n *api.Node, found *api.NodeVolume, restored bool) api.Volume {
@@ -195,25 +195,34 @@ func (s *state) forgetCopy(node string, n *api.Node, found *api.NodeVolume) {
 	s.noteCopies(node, false)
 }
 
-// noteSpareCopies updates api.Node.SpareCopies.
-func (s *state) noteSpareCopies(node string) {
+// noteCopyStates updates api.NodeVolume.State.
+func (s *state) noteCopyStates(node string) {
 	n, ok := s.nodes.get(node)
 	if !ok {
 		return
 	}
-	if names := s.spareCopies(n.node); !slices.Equal(names, n.node.SpareCopies) {
+	outdated := func(v api.NodeVolume) bool { return v.State != s.stateOf(node, &v) }
+	if slices.ContainsFunc(n.node.Volumes, outdated) {
 		n.node = new(*n.node)
-		n.node.SpareCopies = names
+		s.setCopyStates(n.node)
 		s.putNode(n)
 	}
 }
 
-func (t *tables) spareCopies(n *api.Node) (names []string) {
-	for _, v := range n.Volumes {
-		_, state := t.VolumeOfCopy(n.ID, v.Name, v.ID)
-		if v.Replaced || state == api.CopyReplaced || state == api.CopyConflicting {
-			names = append(names, v.Name)
-		}
+// setCopyStates gives n a list of volumes of its own, with their states.
+func (t *tables) setCopyStates(n *api.Node) {
+	n.Volumes = slices.Clone(n.Volumes)
+	for i := range n.Volumes {
+		n.Volumes[i].State = t.stateOf(n.ID, &n.Volumes[i])
 	}
-	return names
+}
+
+// stateOf returns the state of a node's directory. The node's word that it was replaced always counts, because a
+// restored cluster may have forgotten that.
+func (t *tables) stateOf(node string, v *api.NodeVolume) api.CopyState {
+	if v.MarkedReplaced {
+		return api.CopyReplaced
+	}
+	_, state := t.VolumeOfCopy(node, v.Name, v.ID)
+	return state
 }

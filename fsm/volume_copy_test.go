@@ -20,7 +20,7 @@ func (c *cluster) home() string { return c.m.Snapshot().AllVolumeBindings()[0].N
 func TestBindingFollowsARejoinedMachine(t *testing.T) {
 	c := backedUpCluster(t)
 	c.ok(&NodesDown{Nodes: []string{"n1"}})
-	rejoin := holder("n3", "host-n1", api.CopyRecord{ID: dataOn("n1").ID})
+	rejoin := holder("n3", "host-n1", api.CopyRecord{ID: copyOn("n1")})
 	rejoin.Node.Address = testNode("n1").Address
 	c.ok(rejoin)
 	equal(t, "placement", c.tryPlacement("db", 0, "n3"), "")
@@ -29,7 +29,7 @@ func TestBindingFollowsARejoinedMachine(t *testing.T) {
 }
 
 func TestBindingNeverFollowsAClone(t *testing.T) {
-	c, clone := boundCluster(t), holder("n3", "host-n1", api.CopyRecord{ID: dataOn("n1").ID})
+	c, clone := boundCluster(t), holder("n3", "host-n1", api.CopyRecord{ID: copyOn("n1")})
 	c.ok(&NodesDown{Nodes: []string{"n1"}})
 	c.ok(clone)
 	equal(t, "home", c.home(), "n1")
@@ -39,7 +39,7 @@ func TestBindingNeverFollowsAClone(t *testing.T) {
 func TestBindingFollowsASuccessor(t *testing.T) {
 	c := boundCluster(t)
 	id := c.live("db")[0]
-	successor := holder("n3", "host-n3", api.CopyRecord{ID: "newer", Replaces: []string{"between", dataOn("n1").ID}})
+	successor := holder("n3", "host-n3", api.CopyRecord{ID: "newer", Replaces: []string{"between", copyOn("n1")}})
 	c.ok(successor)
 	equal(t, "if the state has missed nothing", c.home(), "n1")
 	c.ok(&RaiseEpoch{})
@@ -47,13 +47,13 @@ func TestBindingFollowsASuccessor(t *testing.T) {
 	row, _ := c.m.Snapshot().Row(id)
 	equal(t, "the instance on the old copy", row.Desired, api.DesiredStop)
 	equal(t, "home", c.home(), "n3")
-	equals(t, "replaced", c.m.Snapshot().Node("n1").SpareCopies, []string{"data"})
+	equal(t, "the old home", c.m.Snapshot().Node("n1").Volume("data").State, api.CopyReplaced)
 }
 
 func TestMarkedCopyDoesNotStart(t *testing.T) {
 	for code, r := range map[reason.Args1[string]]api.CopyRecord{
-		reason.VolumeReplaced: {ID: dataOn("n1").ID, Replaced: true},
-		reason.VolumeEmptied:  {ID: dataOn("n1").ID, Emptied: true},
+		reason.VolumeReplaced: {ID: copyOn("n1"), MarkedReplaced: true},
+		reason.VolumeEmptied:  {ID: copyOn("n1"), Emptied: true},
 	} {
 		c := boundCluster(t)
 		c.ok(holder("n1", "host-n1", r))
@@ -70,7 +70,7 @@ func TestLateSuccessorHidesNoWrites(t *testing.T) {
 		c.ok(&RaiseEpoch{})
 		c.volumeNodes(reporting...)
 		c.ok(&Resume{})
-		c.ok(holder("n3", "host-n3", api.CopyRecord{ID: "newer", Replaces: []string{dataOn("n1").ID}}))
+		c.ok(holder("n3", "host-n3", api.CopyRecord{ID: "newer", Replaces: []string{copyOn("n1")}}))
 		equal(t, "home", c.home(), home)
 	}
 }
@@ -79,7 +79,7 @@ func TestLateSuccessorHidesNoWrites(t *testing.T) {
 func TestBindingFollowsARejoinedMachineWithANewerCopy(t *testing.T) {
 	c := boundCluster(t)
 	c.ok(&NodesDown{Nodes: []string{"n1"}})
-	rejoin := holder("n3", "host-n1", api.CopyRecord{ID: "newer", Replaces: []string{dataOn("n1").ID}})
+	rejoin := holder("n3", "host-n1", api.CopyRecord{ID: "newer", Replaces: []string{copyOn("n1")}})
 	rejoin.Node.Address = testNode("n1").Address
 	c.ok(rejoin)
 	equal(t, "placement", c.tryPlacement("db", 0, "n3"), "")

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"cmp"
 	"slices"
 
 	"cube/api"
@@ -27,8 +26,7 @@ func (c *HandOverVolume) apply(s *state, _ string) Result {
 				s.volumes.put(b)
 			}
 		}
-		home := cmp.Or(v.Home(), &api.Copy{})
-		row, ok := s.BackedUpVolume(VolumeCopy{VolumeKey{home.NodeID, v.Name}, home.ID})
+		row, ok := s.BackedUpVolume(refOf(&v))
 		if ok && row.Writer.Job != "" {
 			row.Writer.Job = c.To
 			s.putBackedUp(row)

@@ -50,21 +50,21 @@ func (s VolumeStore) logStatus() *api.LogBackupStatus {
 	return status
 }
 
-// RecordVolumeLog stores the health of a continuous backup. It fails if the volume has been moved, released or
-// replaced in the meantime.
+// RecordVolumeLog stores the health of a continuous backup. It fails if the volume has been released or
+// restored in the meantime.
 type RecordVolumeLog struct {
-	VolumeCopy
+	Volume           VolumeRef
 	Lineage, Restore string
 	To               string
 	Log              VolumeLog
 }
 
 func (c *RecordVolumeLog) apply(s *state, _ string) Result {
-	v, _ := s.BackedUpVolume(c.VolumeCopy)
+	v, _ := s.BackedUpVolume(c.Volume)
 	_, ok := v.Store(c.To)
 	sameData := v.Lineage == c.Lineage && v.Restore == c.Restore
 	if !ok || !sameData {
-		return refused(s.index, api.Errorf(api.CodeConflict, "volume %s was moved, released or replaced", c.Volume))
+		return refused(s.index, api.Errorf(api.CodeConflict, "volume %s was released or restored", c.Volume.Name))
 	}
 	l := c.Log
 	l.Error = brief.Text(l.Error, maxBackupError)

@@ -64,7 +64,7 @@ func (s *state) switchCopies(m *api.VolumeMove) {
 		s.noteCopies(m.From, false) // The old home may be gone.
 	}
 	if m.Backup != nil {
-		s.noteRestore(m, CopyOf(m.To, found))
+		s.noteRestore(m, refOf(&v))
 	}
 }
 
@@ -267,7 +267,7 @@ func (t *tables) checkMovedVolume(c *MoveVolume) error {
 		return api.Errorf(api.CodeNotFound, "node %s has no volume %.80q", from.node.Name, c.Volume)
 	case c.From == c.To:
 		return api.Errorf(api.CodeConflict, "volume %s is already on node %s", c.Volume, to.node.Name)
-	case v.Emptied || slices.Contains(from.node.SpareCopies, c.Volume):
+	case v.Emptied || v.State.IsSpare():
 		return api.Errorf(api.CodeConflict, "volume %[1]s on node %[2]s was emptied or replaced. See 'cube volume status %[1]s'", c.Volume, from.node.Name)
 	case v.System:
 		return api.Errorf(api.CodeConflict, "volume %s is a system path and cannot be moved", c.Volume)

@@ -180,7 +180,7 @@ func (t *tables) mayTakeOver(m *api.VolumeMove, stage api.VolumeMoveStage) bool 
 // restartBackups keeps the schedule of a restored volume, but drops the results of its previous data. from is the
 // backup that the volume was restored from, or zero.
 func (s *state) restartBackups(v BackedUpVolume, restore string, from VolumeBackupResults) {
-	v = BackedUpVolume{VolumeCopy: v.VolumeCopy, Lineage: v.Lineage, Restore: restore, RestoredFrom: from.LastID,
+	v = BackedUpVolume{VolumeHome: v.VolumeHome, Lineage: v.Lineage, Restore: restore, RestoredFrom: from.LastID,
 		Stores: v.Stores}
 	s.changeStores(v, func(store *VolumeStore) {
 		old := *store
@@ -192,8 +192,11 @@ func (s *state) restartBackups(v BackedUpVolume, restore string, from VolumeBack
 	})
 }
 
-func (s *state) noteRestore(m *api.VolumeMove, restored VolumeCopy) {
+func (s *state) noteRestore(m *api.VolumeMove, restored VolumeRef) {
 	v, _ := s.BackedUpVolume(restored)
+	if v.Ref.ID == "" { // No job has written to the directory.
+		return
+	}
 	v.Lineage = m.Backup.Lineage
 	var from VolumeBackupResults
 	if m.Backup.Source == api.FromBackup {

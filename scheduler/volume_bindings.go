@@ -401,7 +401,7 @@ func (r *request) mayHoldData(n *api.Node, v *api.NodeVolume, b api.VolumeBindin
 	if v.ID == "" || v.Empty || v.Emptied {
 		return false
 	}
-	if v.Replaced || slices.Contains(n.MovingVolumes, v.Name) {
+	if v.State == api.CopyReplaced || slices.Contains(n.MovingVolumes, v.Name) {
 		return false
 	}
 	used := slices.ContainsFunc(r.view.state.VolumeBindingsOn(n.ID, v.Name), func(o api.VolumeBinding) bool {
@@ -423,7 +423,7 @@ func (r *request) createAdvice(candidates []*api.Node) api.Reason {
 	}
 	for _, v := range r.task.Volumes {
 		hasVolume := func(n *api.Node) bool {
-			return n.Volume(v.Source) != nil && isUp(n) && !slices.Contains(n.SpareCopies, v.Source)
+			return n.Volume(v.Source) != nil && isUp(n) && !n.Volume(v.Source).State.IsSpare()
 		}
 		if len(candidates) == 0 || v.Kind != api.VolumeOffered {
 			continue

@@ -18,7 +18,7 @@ func (s *Store) CheckStart(name string, backedUp bool) error {
 	r, dir := s.record(name), s.volume(name).Path
 	var refusal error
 	switch {
-	case r.Replaced:
+	case r.MarkedReplaced:
 		return fmt.Errorf("volume %[1]s is an old copy that was replaced: see 'cube volume status %[1]s'", name)
 	case s.swapped(r, dir):
 		refusal = fmt.Errorf("volume %[1]s is not the directory that had its data: see 'cube volume status %[1]s'", name)

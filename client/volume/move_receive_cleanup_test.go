@@ -112,7 +112,7 @@ func TestRetireConfiguredVolume(t *testing.T) {
 	succeed(t, err)
 	done := n.change(model.VolumeChange{Step: model.VolumeRetire, Name: "assets", Copy: found[0].ID})
 	n.start()
-	if found, err := n.s.Find(); len(found) != 1 || !found[0].Replaced || !found[0].Same(done.Volume) {
+	if found, err := n.s.Find(); len(found) != 1 || !found[0].MarkedReplaced || !found[0].Same(done.Volume) {
 		t.Errorf("the old files are not reported as replaced: %v, %v", found, err)
 	}
 	wantError(t, n.s.CheckStart("assets", false), "was replaced")

@@ -175,10 +175,10 @@ func (s *Store) changeRecord(c model.VolumeChange) error {
 	case c.Step == model.VolumeRelabel:
 		r.Label = c.Label
 		return s.write(c.Name, r)
-	case c.Step == model.VolumeMarkReplaced && r.Replaced:
+	case c.Step == model.VolumeMarkReplaced && r.MarkedReplaced:
 		return nil
 	case c.Step == model.VolumeMarkReplaced:
-		r.Replaced, r.LastWrite = true, lastWrite(s.directory(c.Name))
+		r.MarkedReplaced, r.LastWrite = true, lastWrite(s.directory(c.Name))
 		return s.write(c.Name, r)
 	default: // model.VolumeRenew
 		r.CopyRecord = api.CopyRecord{ID: newID(), Label: c.Label}

@@ -139,7 +139,7 @@ func UsedBy(v *api.VolumeView) string {
 		return "restore to " + v.Move.ToName
 	case v.State == api.CopyConflicting && v.Move == nil:
 		return "nobody (a conflicting copy)"
-	case v.Replaced && v.Move == nil && len(names) == 0:
+	case v.State == api.CopyReplaced && v.Move == nil && len(names) == 0:
 		return "nobody (an old copy)"
 	case v.Emptied:
 		return "nobody (it was emptied or swapped)"

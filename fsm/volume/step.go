@@ -80,7 +80,7 @@ type Seen struct {
 func (e Seen) apply(r *row) {
 	c := e.Node.copy(e.Record.ID, api.CopyCurrent)
 	c.Replaces, c.Chosen = e.Record.Replaces, e.Record.Chosen
-	if e.Record.Emptied || e.Record.Replaced {
+	if e.Record.Emptied || e.Record.MarkedReplaced {
 		c.State = api.CopyMissing
 	}
 	if e.isHome(r) {
@@ -126,7 +126,7 @@ func (e Seen) isReplaced(r *row) bool {
 	if home := r.Home(); home != nil && slices.Contains(home.Replaces, e.Record.ID) {
 		return true
 	}
-	return e.Record.Replaced || r.has(api.CopyReplaced, e.Record.ID)
+	return e.Record.MarkedReplaced || r.has(api.CopyReplaced, e.Record.ID)
 }
 
 // followSuccessors catches up on the switches that the servers have missed. The nodes may connect in any order.

@@ -32,7 +32,7 @@ const (
 	VolumeInstall VolumeStep = "install"
 	// VolumeContinue records that a moved volume has taken the place of its original.
 	VolumeContinue VolumeStep = "continue"
-	// VolumeMarkReplaced sets CopyRecord.Replaced.
+	// VolumeMarkReplaced sets CopyRecord.MarkedReplaced.
 	VolumeMarkReplaced VolumeStep = "mark-replaced"
 	// VolumeRelabel sets CopyRecord.Label.
 	VolumeRelabel VolumeStep = "relabel"

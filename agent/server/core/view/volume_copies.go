@@ -30,7 +30,7 @@ func CopyProblem(s *fsm.Snapshot, n *api.Node, v *api.NodeVolume) *api.Problem {
 		return nil
 	}
 	switch {
-	case slices.Contains(n.SpareCopies, v.Name):
+	case v.State.IsSpare():
 		row, _ := s.VolumeOfCopy(n.ID, v.Name, v.ID)
 		home := row.Home()
 		homeElsewhere := home != nil && home.ID != v.ID

@@ -189,8 +189,6 @@ func filterNode(p *api.Permissions, v *api.NodeView) *api.NodeView {
 	v.SpecialFiles = nil
 	v.Installation = ""
 	v.Trash = view.FilterTrash(p, v.Trash)
-	v.SpareCopies = slices.DeleteFunc(slices.Clone(v.SpareCopies),
-		func(name string) bool { return v.Volume(name) == nil })
 	v.MovingVolumes = slices.DeleteFunc(slices.Clone(v.MovingVolumes),
 		func(name string) bool { return v.Volume(name) == nil })
 	use := map[string]api.VolumeUsers{}

@@ -97,14 +97,14 @@ func (s *Service) backUpNow(ctx context.Context, from *source, to store, consent
 	report(api.VolumeBackupProgress{Stage: api.BackupWaiting})
 	// The loop may not have seen the volume yet.
 	for _, c := range scheduleChanges(s.replica.Snapshot(), sources{from.VolumeKey: from}, s.addresses()) {
-		if c.VolumeCopy != from.VolumeCopy {
+		if c.Volume != from.Ref {
 			continue
 		}
 		if _, err := s.replica.Apply(c, replica.LoopOrigin("volume-backup")); err != nil {
 			return nil, err
 		}
 	}
-	v, _ := s.replica.Snapshot().BackedUpVolume(from.VolumeCopy)
+	v, _ := s.replica.Snapshot().BackedUpVolume(from.Ref)
 	err := s.withRun(ctx, v, from.job.Namespace(), to, func(r *run) (err error) {
 		r.acceptsLoss = consent.CoversVolume(from.Volume)
 		err = r.sync(ctx, from.job.Namespace())

@@ -511,7 +511,7 @@ func (f *follower) record(v fsm.BackedUpVolume, l fsm.VolumeLog) error {
 		return nil
 	}
 	f.reported = f.service.replica.Time()
-	_, err := f.service.replica.Apply(&fsm.RecordVolumeLog{VolumeCopy: v.VolumeCopy, Lineage: v.Lineage,
+	_, err := f.service.replica.Apply(&fsm.RecordVolumeLog{Volume: v.Ref, Lineage: v.Lineage,
 		Restore: v.Restore, To: f.key.to, Log: l}, replica.LoopOrigin("volume-backup"))
 	return err
 }

@@ -178,7 +178,7 @@ func homeOf(state *fsm.Snapshot, m *manifest) (home api.VolumeBinding) {
 	}
 	for _, v := range state.BackedUpVolumes() {
 		if v.Volume == m.Volume && v.Lineage == m.Lineage {
-			home = api.VolumeBinding{NodeID: v.NodeID, Volume: v.Volume, Copy: v.ID}
+			home = api.VolumeBinding{NodeID: v.NodeID, Volume: v.Volume, Copy: v.Copy}
 			for _, b := range state.VolumeBindingsOn(v.NodeID, v.Volume) {
 				if !b.Borrowed && api.NamespaceOf(b.Job) == m.namespace() {
 					return b

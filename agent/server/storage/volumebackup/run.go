@@ -42,7 +42,7 @@ type run struct {
 func (s *Service) withRun(ctx context.Context, v fsm.BackedUpVolume, namespace string, to store,
 	work func(*run) error) error {
 	return s.exclusively(ctx, namespace, v.Volume, v.Lineage, func() error {
-		current, _ := s.replica.Snapshot().BackedUpVolume(v.VolumeCopy)
+		current, _ := s.replica.Snapshot().BackedUpVolume(v.Ref)
 		before, ok := current.Store(to.to)
 		if !ok || current.Lineage != v.Lineage {
 			return errVolumeChanged()
@@ -124,7 +124,7 @@ func (s *Service) backUp(ctx context.Context, r *run, from *source,
 	found.addJob(state, state.Job(from.job.Name))
 	found.addOrphan(state, r.volume)
 	from = found[from.VolumeKey]
-	if from == nil || from.VolumeCopy != r.volume.VolumeCopy {
+	if from == nil || from.VolumeHome != r.volume.VolumeHome {
 		return nil, errVolumeChanged()
 	}
 	if err := from.check(state); err != nil {
@@ -156,7 +156,7 @@ func (r *run) save(ctx context.Context) error {
 	if err := r.store.leads(ctx); err != nil {
 		return public{err}
 	}
-	err := r.apply(&fsm.RecordVolumeBackup{VolumeCopy: r.volume.VolumeCopy, Lineage: r.volume.Lineage,
+	err := r.apply(&fsm.RecordVolumeBackup{Volume: r.volume.Ref, Lineage: r.volume.Lineage,
 		Restore: r.volume.Restore, To: r.store.to, Results: r.status.VolumeBackupResults, LastFor: r.lastFor})
 	if err != nil {
 		return public{err}
@@ -399,7 +399,7 @@ func (r *run) newManifest(repo repository, from *source, node *api.Node) *manife
 func (r *run) copy(ctx context.Context, m *manifest, from *source, call nodeCall,
 	progress func(api.VolumeBackupProgress)) ([]byte, error) {
 	repo, earlier := m.repository, where(r.backups, m.repository.holds)
-	order := rpc.BackupOrder{Volume: from.Volume, Copy: from.ID, Password: repo.password(), Policy: from.policy,
+	order := rpc.BackupOrder{Volume: from.Volume, Copy: from.Copy, Password: repo.password(), Policy: from.policy,
 		Allocation: from.row.ID}
 	if len(earlier) == 0 {
 		if err := repo.run(ctx, backup.FullAccess, restic.Repository.Init); err != nil {

@@ -24,7 +24,7 @@ import (
 func dump(t *testing.T, r *run, content string, report func(*rpc.BackupResult, http.Handler) error,
 	changes ...func(*source)) (*manifest, error) {
 	succeeds(t, r.sync(t.Context(), "default"))
-	from := &source{VolumeCopy: r.volume.VolumeCopy, job: &api.Job{Name: "db"}, task: &api.Task{Name: "db"},
+	from := &source{VolumeHome: r.volume.VolumeHome, job: &api.Job{Name: "db"}, task: &api.Task{Name: "db"},
 		policy: api.VolumeBackupPolicy{Keep: 1, Command: []string{"dump"}}}
 	for _, change := range changes {
 		change(from)

@@ -94,7 +94,7 @@ type scheduleLoop struct {
 }
 
 type workKey struct {
-	fsm.VolumeKey
+	volume  fsm.VolumeRef
 	restore string // Restored data must not wait for the retry of a backup that the restore has spoiled.
 	to      string
 }
@@ -136,7 +136,7 @@ func (l *scheduleLoop) advance(ctx context.Context, state *fsm.Snapshot, v fsm.B
 	if !due {
 		return
 	}
-	key := workKey{v.VolumeKey, v.Restore, s.To}
+	key := workKey{v.Ref, v.Restore, s.To}
 	if _, busy := l.busy.LoadOrStore(key, true); busy {
 		return
 	}
@@ -153,7 +153,7 @@ func (l *scheduleLoop) advance(ctx context.Context, state *fsm.Snapshot, v fsm.B
 // scheduleChanges returns the commands that make the rows match the jobs and the stores.
 func scheduleChanges(state *fsm.Snapshot, found sources, stores []string) (changes []*fsm.ScheduleVolumeBackups) {
 	set := func(v fsm.BackedUpVolume, c fsm.ScheduleVolumeBackups) {
-		c.VolumeCopy = v.VolumeCopy
+		c.Volume = v.Ref
 		c.Stores = stores
 		// Removing the last store must not hide that the backups have stopped, so the old entries become overdue.
 		if len(stores) == 0 {
@@ -166,17 +166,12 @@ func scheduleChanges(state *fsm.Snapshot, found sources, stores []string) (chang
 		}
 	}
 	for _, v := range state.BackedUpVolumes() {
-		if found[v.VolumeKey] != nil {
-			continue
-		}
-		if state.HasVolumeCopy(v.VolumeCopy) {
+		if found[v.VolumeKey] == nil {
 			set(v, fsm.ScheduleVolumeBackups{})
-		} else {
-			changes = append(changes, &fsm.ScheduleVolumeBackups{VolumeCopy: v.VolumeCopy, Forget: true})
 		}
 	}
 	for _, from := range found {
-		v, _ := state.BackedUpVolume(from.VolumeCopy)
+		v, _ := state.BackedUpVolume(from.Ref)
 		if from.active {
 			set(v, fsm.ScheduleVolumeBackups{Every: from.policy.Every, Writer: from.writer()})
 		} else {

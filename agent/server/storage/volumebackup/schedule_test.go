@@ -50,7 +50,7 @@ func TestScheduleFollowsTheJob(t *testing.T) {
 				backups.Add(1)
 				s.LastGood = time.Now()
 			}
-			return l.Apply(&fsm.RecordVolumeBackup{VolumeCopy: v.VolumeCopy, Lineage: v.Lineage, To: to,
+			return l.Apply(&fsm.RecordVolumeBackup{Volume: v.Ref, Lineage: v.Lineage, To: to,
 				Results: s.VolumeBackupResults})
 		}
 		go l.Run(t.Context())
@@ -81,7 +81,7 @@ func TestNewKeysEndTheBackoff(t *testing.T) {
 				Apply: func(b fsm.Body) error { return c.Write(b, "") }}}
 		l.work = func(_ context.Context, v fsm.BackedUpVolume, _ *source, to string) error {
 			attempts.Add(1)
-			c.Apply(&fsm.RecordVolumeBackup{VolumeCopy: v.VolumeCopy, Lineage: v.Lineage, To: to,
+			c.Apply(&fsm.RecordVolumeBackup{Volume: v.Ref, Lineage: v.Lineage, To: to,
 				Results: fsm.VolumeBackupResults{Synced: true, Failures: 10, FailedAt: time.Now(), Error: "denied"}})
 			return failure("denied")
 		}
@@ -118,7 +118,7 @@ func TestLastBackup(t *testing.T) {
 				return backupDue(state, from, v.Stores[0], time.Now())
 			}
 			backUp := func(lastFor time.Time) {
-				c.Apply(&fsm.RecordVolumeBackup{VolumeCopy: v.VolumeCopy, Lineage: v.Lineage, To: "/backups",
+				c.Apply(&fsm.RecordVolumeBackup{Volume: v.Ref, Lineage: v.Lineage, To: "/backups",
 					Results: fsm.VolumeBackupResults{LastGood: time.Now()}, LastFor: lastFor})
 			}
 			c.Report(api.HealthHealthy)

@@ -12,7 +12,7 @@ import (
 
 // source is a volume that a task wants to have backed up.
 type source struct {
-	fsm.VolumeCopy
+	fsm.VolumeHome
 	job    *api.Job
 	task   *api.Task
 	slot   uint32
@@ -63,10 +63,10 @@ func (found sources) addOrphan(s *fsm.Snapshot, v fsm.BackedUpVolume) {
 	if found[v.VolumeKey] != nil || !scheduled {
 		return
 	}
-	if !s.HasVolumeCopy(v.VolumeCopy) || usesWithoutBackup(s.Job(w.Job).ForSlot(w.Slot), v.Volume) {
+	if usesWithoutBackup(s.Job(w.Job).ForSlot(w.Slot), v.Volume) {
 		return
 	}
-	found[v.VolumeKey] = &source{VolumeCopy: v.VolumeCopy, job: &api.Job{Name: w.Job}, task: &api.Task{Name: w.Task},
+	found[v.VolumeKey] = &source{VolumeHome: v.VolumeHome, job: &api.Job{Name: w.Job}, task: &api.Task{Name: w.Task},
 		slot: w.Slot, policy: atRest(every, w.Keep), host: w.Host, label: s.VolumeAt(v.NodeID, v.Volume).VolumeLabel}
 	found[v.VolumeKey].noteBorrowers(s)
 }
@@ -152,8 +152,7 @@ func (found sources) addSlots(s *fsm.Snapshot, task source, request int) {
 		}
 	}
 	for slot, candidates := range bySlot {
-		b, ok := j.BindingOf(task.task.Name, candidates)
-		if c, _ := s.VolumeCopy(b.NodeID, b.Volume); ok && c.ID == b.Copy {
+		if b, ok := j.BindingOf(task.task.Name, candidates); ok {
 			v := task
 			v.slot, v.NodeID = slot, b.NodeID
 			v.active = !j.Stopped && int64(slot) < int64(j.CountOf(v.task))
@@ -170,7 +169,7 @@ func mounts(s *fsm.Snapshot, row model.AllocationRow, volume string) bool {
 
 func (found sources) add(s *fsm.Snapshot, v source, volume string) {
 	var exists bool
-	v.VolumeCopy, exists = s.VolumeCopy(v.NodeID, volume)
+	v.VolumeHome, exists = s.HomeAt(v.NodeID, volume)
 	if !exists {
 		return
 	}
@@ -208,7 +207,7 @@ func (v *source) check(s *fsm.Snapshot) error {
 	case !n.Volume(v.Volume).Namespaces.Allows(v.job.Namespace()),
 		n.Volume(v.Volume).Made == nil && v.job.NoHost:
 		return failure("the job may not use the volume on node %s", n.Name)
-	case slices.Contains(n.SpareCopies, v.Volume):
+	case n.Volume(v.Volume).State.IsSpare():
 		return failure("the volume on node %s is not the current copy", n.Name)
 	case slices.Contains(n.MovingVolumes, v.Volume):
 		return failure("the volume is being moved or restored")

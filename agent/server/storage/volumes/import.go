@@ -113,7 +113,7 @@ func replacedByImport(asked api.NodeVolume, at api.VolumeLocation, all []*api.Vo
 	name := asked.Name
 	copies := slices.DeleteFunc(slices.Clone(all), func(v *api.VolumeView) bool { return len(v.Bindings) == 0 })
 	if len(copies) == 0 {
-		copies = slices.DeleteFunc(slices.Clone(all), func(v *api.VolumeView) bool { return v.Replaced })
+		copies = slices.DeleteFunc(slices.Clone(all), func(v *api.VolumeView) bool { return v.State.IsSpare() })
 	}
 	selected := slices.IndexFunc(copies, func(v *api.VolumeView) bool { return at.Matches(v.NodeID, v.NodeName) })
 	switch {

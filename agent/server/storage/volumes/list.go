@@ -78,13 +78,11 @@ func (all viewSet) getOrAdd(n *api.Node, name string) *api.VolumeView {
 // addNode adds the volumes that a node reports, and those that its instances still use.
 func (all viewSet) addNode(s *fsm.Snapshot, n *api.Node) {
 	for _, reported := range n.Volumes {
-		row, state := s.VolumeOfCopy(n.ID, reported.Name, reported.ID)
+		row, _ := s.VolumeOfCopy(n.ID, reported.Name, reported.ID)
 		v := all.getOrAdd(n, reported.Name)
 		v.NodeVolume = reported
 		v.Gone = false
-		v.Replaced = slices.Contains(n.SpareCopies, v.Name)
 		v.Label = cmp.Or(row.VolumeLabel, v.Label)
-		v.State = state
 		v.Problem = view.CopyProblem(s, n, &v.NodeVolume)
 	}
 	if len(s.NodeVolumes(n.ID)) == 0 {

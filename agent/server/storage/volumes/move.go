@@ -109,7 +109,7 @@ func (s *Service) moveSource(p *api.Permissions, snapshot *fsm.Snapshot, name, f
 		return findView(p, snapshot, name, n)
 	}
 	found := slices.DeleteFunc(viewsNamed(p, snapshot, name), func(v *api.VolumeView) bool {
-		return v.Gone || v.Replaced || v.NodeID == to.ID
+		return v.Gone || v.State.IsSpare() || v.NodeID == to.ID
 	})
 	if v := to.Volume(name); len(found) == 0 && v != nil && view.SeesVolume(p, v) {
 		return findView(p, snapshot, name, to) // let CheckMove report the error

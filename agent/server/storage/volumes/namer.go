@@ -360,12 +360,11 @@ func (v namer) mayTake(source string) bool {
 	name, free := v.offered(source), false
 	for n := range v.state.Nodes() {
 		o := n.Volume(name)
-		if o == nil || o.Replaced {
+		if o == nil {
 			continue
 		}
 		if o.Namespaces.Allows(v.job.Namespace()) {
-			_, state := v.state.VolumeOfCopy(n.ID, name, o.ID)
-			free = free || state == ""
+			free = free || o.State == ""
 		}
 	}
 	// If the name exists on several nodes, the scheduler keeps single writers apart.

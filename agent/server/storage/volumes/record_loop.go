@@ -49,7 +49,7 @@ func missingStep(n *api.Node, v *api.Volume, c api.Copy) model.VolumeStep {
 		return ""
 	}
 	switch {
-	case c.State == api.CopyReplaced && !found.Replaced:
+	case c.State == api.CopyReplaced && !found.MarkedReplaced:
 		return model.VolumeMarkReplaced
 	case c.State == api.CopyCurrent && found.Label != v.VolumeLabel:
 		return model.VolumeRelabel

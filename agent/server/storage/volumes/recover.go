@@ -56,7 +56,7 @@ func findSpare(views []*api.VolumeView, name, prefix string, on api.VolumeLocati
 	var found []spareCopy
 	for _, v := range views {
 		hasData := v.ID != "" && !v.Empty
-		unused := v.State == "" || v.Replaced
+		unused := v.State == "" || v.State.IsSpare()
 		if hasData && unused {
 			found = append(found, spareCopy{id: v.ID, in: v})
 		}
@@ -125,7 +125,7 @@ func placeOfInstance(c spareCopy, views []*api.VolumeView, instance string) (*ap
 		return nil, api.Errorf(api.CodeAmbiguous, "%d instances have a volume %s: select one, for example with -instance %q", len(bound), c.in.Name, bound[0].Bindings[0].Instance())
 	case instance != "":
 		return nil, api.Errorf(api.CodeNotFound, "instance %.80q has no volume %s", instance, c.in.Name)
-	case c.trashed == nil && !c.in.Replaced:
+	case c.trashed == nil && !c.in.State.IsSpare():
 		return nil, api.Errorf(api.CodeConflict, "copy %.8s is a directory that no job has written to. To use it, run a job that mounts volume %s", c.id, c.in.Name)
 	}
 	return nil, nil

@@ -67,7 +67,7 @@ func needsRelease(v *api.VolumeView) bool {
 	if v.NodeStatus != api.NodeReady {
 		return false
 	}
-	replacedHostVolume := v.Replaced && v.Made == nil
+	replacedHostVolume := v.State.IsSpare() && v.Made == nil
 	return v.Emptied || replacedHostVolume
 }
 

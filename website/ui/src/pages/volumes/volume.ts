@@ -30,13 +30,15 @@ export function sizeOf(volume: VolumeView): string {
 }
 
 export function statusOf(volume: VolumeView): { tone: Tone; status: string } {
-  const { Move, State, Replaced, NodeStatus, Gone, Claims, Problem, Emptied } = volume;
+  const { Move, State, NodeStatus, Gone, Claims, Problem, Emptied } = volume;
   if (Move) {
     const verb = Move.Backup ? 'restoring' : 'moving';
     return { tone: 'busy', status: `${verb} to ${Move.ToName}, ${percent(Move.Copied, Move.Total)}%` };
   }
   if (isDeleted(volume)) return { tone: 'idle', status: 'deleted' };
-  if (Replaced) return { tone: Problem?.Severity ?? 'idle', status: `${State ?? 'replaced'} copy` };
+  if (State === 'replaced' || State === 'conflicting') {
+    return { tone: Problem?.Severity ?? 'idle', status: `${State} copy` };
+  }
   if (Problem) return { tone: Problem.Severity, status: Emptied ? 'emptied or swapped' : 'second copy' };
   if (!NodeStatus || NodeStatus === 'down') return { tone: 'error', status: `node ${NodeStatus || 'removed'}` };
   if (State === 'pending') return { tone: 'busy', status: 'being created' };
