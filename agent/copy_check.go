@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -300,9 +302,14 @@ func (c *CopyCheck) notifySystemd(status string) {
 
 // TakeOver lets the copy in a data directory replace its original, and returns a message for the user. It needs no
 // server. The agent carries it out, at once or when it next starts. For the default directory, see FindInstallation.
-func TakeOver(ctx context.Context, dataDir string) (string, error) {
+// It refuses unless the consent covers the volumes that a server has found to have newer backups.
+func TakeOver(ctx context.Context, dataDir string, consent api.Consent) (string, error) {
 	i, err := FindInstallation(ctx, dataDir)
 	if err != nil {
+		return "", err
+	}
+	newer := generation.LoadNewer(i.path(string(api.RoleClient)))
+	if err := checkNewerBackups(newer, consent); err != nil {
 		return "", err
 	}
 	var original *generation.Record
@@ -325,5 +332,29 @@ func TakeOver(ctx context.Context, dataDir string) (string, error) {
 	if len(i.PIDs()) == 0 {
 		message += " Start its agent."
 	}
+	switch {
+	case newer == nil:
+		message += " No server could say whether there are newer backups of its volumes. If there are, 'cube status' will show them."
+	case len(newer.Volumes) > 0:
+		message += " The newer backups are kept until you restore them or give them up: see 'cube status'."
+	}
 	return message, err
+}
+
+// checkNewerBackups lets a person choose between a copy's data and newer backups. newer may be nil.
+func checkNewerBackups(newer *generation.NewerBackups, consent api.Consent) error {
+	if newer == nil {
+		return nil
+	}
+	var flags []string
+	for _, name := range slices.Sorted(maps.Keys(newer.Volumes)) {
+		if !consent.CoversVolume(name) {
+			flags = append(flags, "-accept-loss "+name)
+		}
+	}
+	if len(flags) == 0 {
+		return nil
+	}
+	return fmt.Errorf("this machine would go on with older data. %s. To go on with the backups, switch this machine off, and run '%s' on another. To go on with the older data, add %s",
+		wording.NewerBackups(newer.Volumes), api.RecoverCommand(newer.Node), strings.Join(flags, " "))
 }

@@ -85,8 +85,7 @@ func (r checkedRole) query(ctx context.Context, dial func(context.Context, strin
 	if err != nil {
 		return ""
 	}
-	request := generation.Query{Claim: r.Claim(), Waiting: waiting}
-	answer, err := request.Ask(ctx, conn, r.credentials)
+	answer, err := r.Query(waiting).Ask(ctx, conn, r.credentials)
 	if err != nil {
 		return ""
 	}

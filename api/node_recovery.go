@@ -16,7 +16,7 @@ type RecoveryAction string
 
 // The actions.
 const (
-	RecoverRestore RecoveryAction = "restore" // restore its latest backup
+	RecoverRestore RecoveryAction = "restore" // restore a backup
 	RecoverSeed    RecoveryAction = "seed"    // start over from the project's files
 	RecoverEmpty   RecoveryAction = "empty"   // start empty, because it has no backup
 	RecoverDrop    RecoveryAction = "drop"    // leave it behind, because no instance waits for it
@@ -31,6 +31,7 @@ type RecoveryStep struct {
 	Instance string `json:",omitempty"`
 	Unused   bool   `json:",omitempty"` // no job mounts the volume anymore
 	BackupOf string `json:",omitempty"` // the instance that selects the backup, which may be an earlier owner
+	Backup   string `json:",omitempty"` // its ID, unless it is the latest one
 	Size     int64  `json:",omitempty"` // bytes
 	Seed     string `json:",omitempty"` // see VolumeData
 	// To and ToName are the node that gets a restored volume.

@@ -48,6 +48,9 @@ type ConsoleRequest struct {
 	Memory   int64  `json:",omitempty"` // memory limit in MiB; the default is the task's
 	// Write stops the instance while the container runs, if only then it can write to the volumes.
 	Write bool `json:",omitempty"`
+	// Release gives the container the program, the variables and the volumes of the task's release step, so that the
+	// step can run again. See ExecRequest.AsArgs.
+	Release bool `json:",omitempty"`
 }
 
 // CheckConsole validates r and returns the task that it selects.
@@ -72,8 +75,20 @@ func (j *Job) CheckConsole(r *ConsoleRequest) (*Task, error) {
 	case r.Memory != 0 && !inRange(r.Memory, minConsoleMemory, maxResource):
 		return nil, Errorf(CodeInvalid, "memory must be between %s and %s", FormatMiB(minConsoleMemory),
 			FormatMiB(maxResource))
+	case r.Release:
+		return t, j.checkReleaseAgain(t)
 	}
 	return t, nil
+}
+
+func (j *Job) checkReleaseAgain(t *Task) error {
+	switch {
+	case t.Release == nil:
+		return Errorf(CodeInvalid, "task %q has no release step", t.Name)
+	case j.AwaitsRelease(t.Name):
+		return Errorf(CodeConflict, "the release step of version %d has not succeeded yet. Wait for it, run the job again, or revert it first: see 'cube status %s'", j.Version, j.Name)
+	}
+	return nil
 }
 
 // minConsoleMemory is the lowest limit that Docker accepts, in MiB.
@@ -87,6 +102,9 @@ func (j *Job) ReleaseJob(t *Task) *Job {
 // ConsoleJob is like ReleaseJob, but for a console.
 func (j *Job) ConsoleJob(t *Task, r *ConsoleRequest) *Job {
 	c := t.ForSlot(uint32(r.Instance)).oneOffTask()
+	if r.Release {
+		c = t.ForSlot(uint32(r.Instance)).releaseTask()
+	}
 	// The container is only stopped when its user is gone. Shells ignore SIGTERM, but not a hangup.
 	c.KillSignal = "SIGHUP"
 	c.KillTimeout = ConsoleKillTimeout
@@ -95,7 +113,7 @@ func (j *Job) ConsoleJob(t *Task, r *ConsoleRequest) *Job {
 			c.Ports[i].Address = p.Address
 		}
 	}
-	if j.AutoVolumes { // See ExecRequest.AsArgs.
+	if j.AutoVolumes && !r.Release { // See ExecRequest.AsArgs.
 		c.Command, c.Args = t.Command, t.Args
 		c.SensitiveValues = c.SensitiveValues.withPrefixed(t.SensitiveValues, "command")
 		c.SensitiveValues = c.SensitiveValues.withPrefixed(t.SensitiveValues, "args[")

@@ -163,6 +163,21 @@ func (j *Job) PendingReleases(earlier []*Job) (tasks []string) {
 	return tasks
 }
 
+// UndoesRelease reports whether data from a moment lacks the effect of the release step of the code that a task runs.
+// The versions must be sorted newest first. then is the version that ran at that moment, or nil if that is not known.
+func UndoesRelease(versions []*Job, task string, at time.Time) (then *Job, undoes bool) {
+	ran := slices.DeleteFunc(slices.Clone(versions), func(v *Job) bool { return v.AwaitsRelease(task) })
+	if len(ran) == 0 || ran[0].Task(task) == nil || ran[0].Task(task).Release == nil {
+		return nil, false
+	}
+	i := slices.IndexFunc(ran, func(v *Job) bool { return !Latest(v.SubmittedAt, v.ReleasedAt).After(at) })
+	if i < 0 {
+		return nil, true
+	}
+	stepSince := slices.ContainsFunc(ran[:i], func(v *Job) bool { return v.ReleasedAt.After(at) })
+	return ran[i], stepSince && !sameRelease(ran[i].Task(task), ran[0].Task(task))
+}
+
 // Released returns j as it is after the release step of t has succeeded. The result is j itself if j doesn't wait for
 // that step. The task may be from another version of the job.
 func (j *Job) Released(t *Task) *Job {

@@ -122,6 +122,9 @@ type VolumeBackupStatus struct {
 	// StartedOver means that PostgreSQL has another system identifier than in the latest backup. No backup is made
 	// until the old database is back, or somebody asks for one and accepts the loss.
 	StartedOver bool `json:",omitempty"`
+	// Newer is set if the volume was rolled back. The store has its data up to this moment. As with StartedOver, no
+	// backup is made until that data is restored, or somebody accepts its loss.
+	Newer time.Time `json:",omitzero"`
 
 	Log *LogBackupStatus `json:",omitempty"` // nil unless the backups are continuous
 }
@@ -146,8 +149,8 @@ type LogBackupStatus struct {
 // VolumeRestoreRequest is a request to restore a volume's files from a backup.
 type VolumeRestoreRequest struct {
 	VolumeBackupSelector
-	// To is the node (see VolumeOrder.Node). It defaults to the volume's node if that is ready, or else to the only
-	// ready node.
+	// To is the node (see VolumeOrder.Node). It defaults to the volume's node. If that is out of reach, the choice
+	// is that of a NodeRecovery. A volume without a node goes to the only ready one.
 	To string `json:",omitempty"`
 	// LostNode is the ID of a node. If it is set, the restore is refused unless the data that it replaces is on that
 	// node, and out of reach.
@@ -166,6 +169,7 @@ type VolumeRestore struct {
 	Replay    LogReplay `json:",omitempty"`
 	Lineage   string    // names the data in the backup
 	AfterStop bool      `json:",omitempty"` // see VolumeBackup
+	Moment    string    `json:",omitempty"` // is the same for the backups that were copied in one pause
 	Job       string    // the volume's owner, or only its namespace's prefix
 	Replace   bool      `json:",omitempty"` // the user has accepted the loss of the volume's data
 	NoUndo    bool      `json:",omitempty"` // see VolumeRestoreRequest

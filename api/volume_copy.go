@@ -22,8 +22,11 @@ type CopyRecord struct {
 	MarkedReplaced bool `json:",omitempty"`
 	// LastWrite is when a file of a replaced copy last changed, or zero if that is unknown.
 	LastWrite time.Time `json:",omitzero"`
-	// Filled means that the volume has had files. That goes along when it is moved.
+	// Filled means that the volume has had files; directories don't count. That goes along when it is moved.
 	Filled bool `json:",omitempty"`
+	// Backups counts the backups that have begun of this copy. A disk that is rolled back has counted fewer than its
+	// latest backup says.
+	Backups uint64 `json:",omitempty"`
 	// Emptied means that the data was gone when an instance was about to start: the directory was another one, or it
 	// was empty and has backups. No task may use the volume until the data is back, or the volume is released.
 	Emptied bool `json:",omitempty"`

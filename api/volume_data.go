@@ -14,10 +14,12 @@ type VolumeData struct {
 	Instance         string `json:",omitempty"`
 	Unused           bool   `json:",omitempty"` // no job mounts it anymore
 	// Several is set if the namespace has volumes with this name on other nodes too.
-	Several bool                 `json:",omitempty"`
-	Lost    bool                 `json:",omitempty"` // the node is down or removed, or no longer has the volume
-	Size    int64                `json:",omitempty"` // bytes; see NodeVolume.Size
-	Backups []VolumeBackupStatus `json:",omitempty"`
+	Several bool `json:",omitempty"`
+	Lost    bool `json:",omitempty"` // the node is down or removed, or no longer has the volume
+	// LostNode is set if the node is down or removed. It is what selects the node in 'cube node recover'.
+	LostNode string               `json:",omitempty"`
+	Size     int64                `json:",omitempty"` // bytes; see NodeVolume.Size
+	Backups  []VolumeBackupStatus `json:",omitempty"`
 	// Seed is the Source of the seed that would fill a new copy, if there is one.
 	Seed string `json:",omitempty"`
 	// Summary says what would be lost with the node. It is only set in a Simulation.
@@ -32,16 +34,19 @@ func (d *VolumeData) Arguments() string {
 	return d.Volume
 }
 
-// RestoreCommand returns the command that gets the data back from its latest backup, or "" if there is none.
+// RecoverCommand returns the one command for a machine that is lost. node is what selects it.
+func RecoverCommand(node string) string { return "cube node recover " + node }
+
+// RestoreCommand returns the command that gets the data back from its latest backup, or "" if there is none. For a
+// dump, that command prints the steps that load it.
 func (d *VolumeData) RestoreCommand() string {
-	b := LastGoodBackup(d.Backups)
 	switch {
-	case b == nil:
+	case LastGoodBackup(d.Backups) == nil:
 		return ""
-	case b.Dump:
-		return "cube volume restore " + d.Arguments() + " latest" // It prints the steps that load the dump.
+	case d.LostNode != "":
+		return RecoverCommand(d.LostNode)
 	}
-	return "cube volume restore -to <node> " + d.Arguments() + " latest"
+	return "cube volume restore " + d.Arguments() + " latest"
 }
 
 // LastGoodBackup returns the store with the latest backup that is not known to be damaged, or nil if there is none.
@@ -87,6 +92,7 @@ type BackupFault string
 // The faults, worst first.
 const (
 	BackupStartedOver BackupFault = "started-over" // see VolumeBackupStatus.StartedOver
+	BackupRolledBack  BackupFault = "rolled-back"  // see VolumeBackupStatus.Newer
 	BackupDamaged     BackupFault = "damaged"
 	BackupFailed      BackupFault = "failed"
 	BackupOverdue     BackupFault = "overdue"
@@ -95,7 +101,7 @@ const (
 
 // BackupFaults lists all faults, worst first.
 func BackupFaults() []BackupFault {
-	return []BackupFault{BackupStartedOver, BackupDamaged, BackupFailed, BackupOverdue, BackupBehind}
+	return []BackupFault{BackupStartedOver, BackupRolledBack, BackupDamaged, BackupFailed, BackupOverdue, BackupBehind}
 }
 
 // Has reports whether the backups have the fault. They are overdue after two intervals without a success.
@@ -103,6 +109,8 @@ func (s *VolumeBackupStatus) Has(f BackupFault, now time.Time) bool {
 	switch f {
 	case BackupStartedOver:
 		return s.Every > 0 && s.StartedOver
+	case BackupRolledBack:
+		return s.Every > 0 && !s.Newer.IsZero()
 	case BackupDamaged:
 		return s.Damage != ""
 	case BackupFailed:

@@ -97,7 +97,8 @@ type VolumeClaim struct {
 	Desired    Desired
 }
 
-// VolumeMoveRequest is a request to move a volume and its data to another node.
+// VolumeMoveRequest is a request to move a volume and its data to another node. The volumes that must be on one node
+// with it go along; see VolumeMove.Set.
 type VolumeMoveRequest struct {
 	// From is the source node (see VolumeOrder.Node). It can be omitted if only one node other than the destination has
 	// the volume.
@@ -120,7 +121,8 @@ const (
 )
 
 // MoveChecking is the first stage of a restore. The instances keep running while the backup is read, and until it is
-// clear whether their node is lost. Unless VolumeDone.NeedsStop is set, this stage already copies the data.
+// clear whether their node is lost. Unless VolumeDone.NeedsStop is set, this stage already copies the data. The
+// moves of the volumes that go along wait in it.
 const MoveChecking VolumeMoveStage = "checking"
 
 // VolumeMove tracks a volume's move from one node to another.
@@ -134,6 +136,10 @@ type VolumeMove struct {
 	Failure          Reason `json:",omitempty"` // why the move failed; rendered as text by the HTTP API
 	By               string `json:",omitempty"`
 	StartedAt        time.Time
+	// Set is the same for the moves of volumes that must be on one node. They all succeed, or all fail.
+	Set string
+	// Received means that the destination has the data, and waits for the rest of the set.
+	Received bool `json:",omitempty"`
 	// Replaces is what the destination records once the move has switched. See CopyRecord.
 	Replaces []string `json:",omitempty"`
 	// Backup is set if the data comes from a backup or an earlier copy. From is then the node whose volume is

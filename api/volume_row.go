@@ -56,6 +56,7 @@ type Copy struct {
 	State    CopyState
 	Replaces []string  `json:",omitempty"` // see CopyRecord
 	Chosen   time.Time `json:",omitzero"`  // likewise
+	Unfilled bool      `json:",omitempty"` // its node has reported it without CopyRecord.Filled
 }
 
 // CopyState is the state of a Copy.

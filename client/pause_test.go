@@ -73,7 +73,7 @@ func TestPause(t *testing.T) {
 			t.Helper()
 			ctx, cancel := context.WithCancelCause(t.Context())
 			defer cancel(nil)
-			resume, err := w.c.pauses.PauseWriters(ctx, cancel, "data", time.Minute)
+			resume, err := w.c.pauses.PauseWriters(ctx, cancel, []string{"data"}, time.Minute)
 			if err != nil || count() != writers {
 				t.Fatalf("paused %d instances, want %d: %v", count(), writers, err)
 			}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 
+	"cube/api"
 	"cube/command/cli"
 )
 
@@ -16,7 +17,7 @@ func addAgentCommands(m *cli.Meta) {
 	m.Recover = func(string) (string, error) {
 		return "", errors.New("servers only run on Linux. Run this command on the server's machine")
 	}
-	m.TakeOver = func(context.Context, string) (string, error) {
+	m.TakeOver = func(context.Context, string, api.Consent) (string, error) {
 		return "", errors.New("agents only run on Linux. Run this command on the copy")
 	}
 }

@@ -22,6 +22,7 @@ type machineRecovery struct {
 	read     cli.ReadFlags
 	onlyPlan bool
 
+	named   string // the machine, as the user has named it
 	s       *cli.Session
 	cluster api.Cluster
 	monitor *wait.Monitor
@@ -41,9 +42,9 @@ Shows where each volume of a lost machine goes and how much of it is lost, and a
 backups to nodes that can run their tasks, and removes the machine, also if it was a server. Make sure that the machine
 is switched off.
 
-A volume without backups starts over. If a volume has backups that Cube can't restore by itself, the other instances'
-volumes are still restored, but the machine stays, and the exit code is 2. To restore one volume and leave the rest,
-use 'cube volume restore'.
+The volumes of an instance come back from one moment, and a volume without backups starts over. If a volume has backups
+that Cube can't restore by itself, the other instances' volumes are still restored, but the machine stays, and the exit
+code is 2. To restore one volume and leave the rest, use 'cube volume restore'.
 
 If you press Ctrl-C, the restores continue. Run the command again to finish. In a script, give -machine-is-off, and
 -accept-loss for each volume.`,
@@ -61,6 +62,7 @@ $ cube node recover -machine-is-off m2 -accept-loss data_db m2`,
 func (r *machineRecovery) run(ctx context.Context, s *cli.Session, c api.Cluster, args []string) error {
 	r.s = s
 	r.cluster = c
+	r.named = args[0]
 	if err := r.find(ctx, args[0]); err != nil {
 		return err
 	}
@@ -111,7 +113,7 @@ func (r *machineRecovery) awaitDatabases(ctx context.Context) (err error) {
 }
 
 func (r *machineRecovery) retryCommand() string {
-	return fmt.Sprintf("'cube node recover %.8s'", r.plan.NodeID)
+	return "'" + api.RecoverCommand(r.named) + "'"
 }
 
 func (r *machineRecovery) blocked() []api.RecoveryStep {
@@ -345,7 +347,8 @@ func (r *machineRecovery) forEachStep(ctx context.Context,
 func (r *machineRecovery) startRestore(ctx context.Context, step *api.RecoveryStep, w api.WriteMeta) (err error) {
 	if step.Action == api.RecoverRestore && step.Move == nil {
 		request := api.VolumeRestoreRequest{To: step.To, LostNode: r.plan.NodeID, NotBefore: step.Until,
-			VolumeBackupSelector: api.VolumeBackupSelector{Instance: step.BackupOf, Backup: "latest"}}
+			VolumeBackupSelector: api.VolumeBackupSelector{Instance: step.BackupOf,
+				Backup: cmp.Or(step.Backup, "latest")}}
 		step.Move, err = r.cluster.RestoreVolume(ctx, api.NamespaceOf(step.Job)+":"+step.Volume, request, w)
 	}
 	return err

@@ -108,7 +108,7 @@ func printNodes(s *cli.Session, f cli.Format, nodes []*api.NodeView) {
 		}
 		switch {
 		case n.Status == api.NodeDown && named[n.Name] > 1:
-			notes = append(notes, cli.Printable(name+": another node has the same name. To remove this node, run 'cube node remove "+f.ID(n.ID)+"'"))
+			notes = append(notes, cli.Printable(name+": another node has the same name. If the machine is gone for good, run '"+api.RecoverCommand(f.ID(n.ID))+"'"))
 		case n.Drain != nil:
 			notes = append(notes, cli.Printable(name+": "+show.DrainText(n.Drain, f.Now)))
 		case n.Ineligible && (n.EligibilityBy != "" || n.EligibilityReason != ""):

@@ -23,7 +23,7 @@ const exitExec = 125
 // execFlags holds the flags for 'cube task exec'.
 type execFlags struct {
 	stdin, tty, both bool
-	noTTY            bool
+	noTTY, release   bool
 	fresh, write     bool
 	asArgs           bool // see api.ExecRequest
 	entrypoint       string
@@ -55,6 +55,8 @@ works if the task is crashing, stopped or scaled to 0. Standard input is passed 
 you are using one. A single-writer volume is read-only while its instance is running. With -write, or if the instance
 is crashing, it stays stopped and the command can write. The container is removed afterwards.
 
+With -release, the task's release step runs again in such a container, for example after a restore. It takes no command.
+
 The command of a Compose project goes to the entrypoint, as with 'docker compose run --rm', and defaults to the
 service's own. That of a task file takes the place of the entrypoint.
 
@@ -68,12 +70,14 @@ $ cube task exec web -instance 2 -- cat /etc/hosts
 $ cube task exec web -part proxy -- sh
 $ cube task exec -it -user postgres db -- psql
 $ cube task exec -fresh shop/web -- python manage.py shell
+$ cube task exec -release shop/web
 $ cube task exec -i shop/db -- psql < dump.sql`,
 		Flags: func(f *flag.FlagSet) {
 			f.BoolVar(&o.stdin, "i", false, "Pass standard input to the command.")
 			f.BoolVar(&o.tty, "t", false, "Allocate a terminal for the command.")
 			f.BoolVar(&o.both, "it", false, "Short for -i -t.")
 			f.BoolVar(&o.fresh, "fresh", false, "Run the command in a new container.")
+			f.BoolVar(&o.release, "release", false, "Run the task's release step again, instead of a command.")
 			f.BoolVar(&o.noTTY, "T", false, "Pass standard input to the command, and allocate no terminal.")
 			f.BoolVar(&o.write, "write", false, "With -fresh, stop the instance meanwhile, so that the command can write to its volumes.")
 			f.StringVar(&o.entrypoint, "entrypoint", "", "With -fresh, pass the command to this `program` instead of the entrypoint.")
@@ -92,6 +96,7 @@ $ cube task exec -i shop/db -- psql < dump.sql`,
 		},
 		Run: func(ctx context.Context, s *cli.Session, args []string) error {
 			command := args[1:]
+			o.fresh = o.fresh || o.release
 			if o.entrypoint != "" {
 				command = append([]string{o.entrypoint}, command...)
 			}
@@ -133,6 +138,9 @@ func (o *execFlags) check(command []string) error {
 	wantsTTY := o.tty || o.both
 	if o.noTTY && wantsTTY {
 		return errors.New("-T cannot be combined with -t")
+	}
+	if o.release && len(command) > 0 {
+		return errors.New("-release runs the step from the task file, so leave out the command")
 	}
 	if o.fresh {
 		return nil
@@ -178,6 +186,10 @@ func freshTarget(ctx context.Context, s *cli.Session, cluster api.Cluster, t sub
 	status, _, err := cluster.Job(ctx, job, api.Query{})
 	if err != nil {
 		return nil, err
+	}
+	if o.release {
+		o.asArgs = true
+		return openConsole(ctx, s, cluster, t.Name, o)
 	}
 	o.asArgs = status.Job.AutoVolumes && o.entrypoint == ""
 	if len(command) == 0 && !o.asArgs {

@@ -23,7 +23,8 @@ func openConsole(ctx context.Context, s *cli.Session, cluster api.Cluster, name 
 		return nil, api.Errorf(api.CodeInvalid, "-part cannot be used with -fresh, which starts no sidecars or hooks")
 	}
 	job, task := cli.SplitName(name)
-	r := api.ConsoleRequest{Task: task, Instance: max(o.instance, 0), Memory: o.memory, Write: o.write}
+	r := api.ConsoleRequest{Task: task, Instance: max(o.instance, 0), Memory: o.memory, Write: o.write,
+		Release: o.release}
 	ctx, stop := s.Interrupt(ctx)
 	defer stop()
 	opened, err := cli.Write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Registered, error) {

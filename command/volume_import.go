@@ -101,6 +101,7 @@ func (v *volumeImport) run(ctx context.Context, name string, to api.VolumeLocati
 	}
 	m := wait.NewMonitor(v.s, v.cluster, cli.TimeoutFlag{}, false)
 	m.Log(true, cli.Printable(fmt.Sprintf("Importing %s into volume %s on %s", v.source.Name, name, move.ToName)))
+	v.s.PrintWarnings(move.Warnings)
 	if err := v.upload(ctx, move); err != nil {
 		v.abandon(ctx, m, move)
 		return fmt.Errorf("%w. Nothing was changed", err)

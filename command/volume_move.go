@@ -5,7 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"strings"
+	"slices"
 
 	"cube/api"
 	"cube/api/wording"
@@ -48,11 +48,11 @@ func newVolumeMove(m *cli.Meta) *cli.Command {
 		Synopsis:    "Move a volume and its data to another node",
 		Description: `
 Moves a volume to another node. Cube stops the instances that use the volume, copies the data (preserving ownership
-and permissions), and starts the instances on the new node. If an instance writes to multiple volumes, you must
-specify all of them.
+and permissions), and starts the instances on the new node. Volumes that must be on one node move together: those of an
+instance, and all of a Compose project that isn't spread.
 
-The original is only deleted once the copy is complete. If the move fails, the volume stays on the old node, and the
-exit code is 2.
+The originals are only deleted once all copies are complete. If the move fails, the volumes stay on the old node, and
+the exit code is 2.
 
 Waits until the data has been copied. If you press Ctrl-C, the command detaches and the move continues. To cancel the
 move, use -cancel.`,
@@ -81,24 +81,18 @@ $ cube volume move -cancel db-data`,
 }
 
 func moveVolumes(ctx context.Context, s *cli.Session, cluster api.Cluster, o *volumeMoveFlags, names []string) error {
-	if !o.cancel {
-		if err := checkMovedTogether(ctx, cluster, o.VolumeMoveRequest, names); err != nil {
-			return cli.Failed(err, "moving volume %q", names[0])
-		}
-	}
 	m := wait.NewMonitorFor(s, cluster, &o.read)
 	var moves []*api.VolumeMove
 	for _, name := range names {
+		if slices.ContainsFunc(moves, func(m *api.VolumeMove) bool { return m.Volume.Name == name }) {
+			continue // It has gone along with an earlier one.
+		}
 		move, err := cli.Write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.VolumeMove, error) {
 			if o.cancel {
 				return cluster.CancelVolumeMove(ctx, name, api.VolumeLocation{Node: o.From}, w)
 			}
 			return cluster.MoveVolume(ctx, name, o.VolumeMoveRequest, w)
 		})
-		othersMoving := len(moves) > 0 && !o.cancel
-		if err != nil && othersMoving {
-			err = fmt.Errorf("%w. The volumes before it are still moving: to keep them together, run 'cube volume move -cancel %s'", err, strings.Join(names[:len(moves)], " "))
-		}
 		if err != nil {
 			return cli.Failed(err, "moving volume %q", name)
 		}
@@ -106,16 +100,18 @@ func moveVolumes(ctx context.Context, s *cli.Session, cluster api.Cluster, o *vo
 		if o.cancel {
 			verb = "Cancelled the move of"
 		}
-		m.Log(true, cli.Printable(verb+" volume "+name+" "+moveDirection(move)))
-		moves = append(moves, move)
+		for _, move := range append([]*api.VolumeMove{move}, goingAlong(ctx, cluster, move)...) {
+			m.Log(true, cli.Printable(verb+" volume "+move.Volume.Name+" "+moveDirection(move)))
+			moves = append(moves, move)
+		}
 	}
 	ctx, stop := s.Interrupt(ctx)
 	defer stop()
 	var result error
 	if !o.cancel && !o.detach {
-		for i, move := range moves {
+		for _, move := range moves {
 			if err := wait.ForVolumeMove(ctx, m, cluster, move); err != nil {
-				return cli.Failed(err, "reading move status for volume %q", names[i])
+				return cli.Failed(err, "reading move status for volume %q", move.Volume.Name)
 			}
 			printMoveResult(ctx, m, cluster, move)
 			if move.Failure != "" {
@@ -127,6 +123,12 @@ func moveVolumes(ctx context.Context, s *cli.Session, cluster api.Cluster, o *vo
 		return err
 	}
 	return result
+}
+
+// goingAlong returns the other moves of a set. It ignores an error, because they share the outcome of this one.
+func goingAlong(ctx context.Context, cluster api.Cluster, move *api.VolumeMove) []*api.VolumeMove {
+	all, _, _ := cluster.ListVolumeMoves(ctx, api.Query{})
+	return slices.DeleteFunc(all, func(o *api.VolumeMove) bool { return o.Set != move.Set || o.ID == move.ID })
 }
 
 // printMoveResult prints the result of a move.

@@ -44,6 +44,8 @@ Restores a volume's files from a backup, and starts its instances with them. The
 
 With continuous backups, "latest" includes the database's log, and -at restores an earlier moment.
 
+If the volume goes to another node, the volumes that must be beside it move along, with their current data.
+
 The data that the backup replaces is kept for 5 days, and 'cube volume recover' brings it back. If the restore fails,
 nothing is changed, and the exit code is 2.
 
@@ -53,7 +55,7 @@ $ cube volume restore -to n2 db-data latest
 $ cube volume restore -accept-loss db-data_db db-data 4f2a91c0
 $ cube volume restore -at "2026-12-28 14:03" db-data`,
 		Flags: func(f *flag.FlagSet) {
-			f.StringVar(&o.To, "to", "", "`Node` to restore to. Default: the volume's node, or the only ready node.")
+			f.StringVar(&o.To, "to", "", "`Node` to restore to. Default: the volume's node, or if that is lost, one with room.")
 			cli.NoUndoVar(f, &o.NoUndo)
 			declareBackupInstance(f, &o.VolumeBackupSelector)
 			declareBackupMoment(f, m, &o.VolumeBackupSelector)
@@ -91,10 +93,12 @@ func (o *restoreWaitFlags) follow(ctx context.Context, s *cli.Session, c api.Clu
 	from string) error {
 	m := wait.NewMonitorFor(s, c, &o.read)
 	m.Log(true, cli.Printable(fmt.Sprintf("Restoring volume %s to %s from %s", move.Volume.Name, move.ToName, from)))
-	defer s.PrintWarnings(move.Warnings)
+	s.PrintWarnings(move.Warnings)
 	if !o.detach {
-		if err := wait.ForVolumeMove(ctx, m, c, move); err != nil {
-			return err
+		for _, move := range append(goingAlong(ctx, c, move), move) {
+			if err := wait.ForVolumeMove(ctx, m, c, move); err != nil {
+				return err
+			}
 		}
 		m.Log(true, cli.Printable(restoreResult(move)))
 		logUndoHints(ctx, m, c, move)

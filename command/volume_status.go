@@ -129,6 +129,9 @@ func printBackupStatus(s *cli.Session, f cli.Format, store api.VolumeBackupStatu
 		}
 		b.AddIf("Log Error", cli.Printable(l.Error))
 	}
+	if !store.Newer.IsZero() {
+		b.Add("Rolled Back", "the store has newer data, up to %s. To decide, see 'cube status'", localMoment(s, store.Newer))
+	}
 	b.AddIf("Error", cli.Printable(store.Error))
 	b.AddIf("Damage", cli.Printable(store.Damage))
 	s.Print(b.Render(s.Style))

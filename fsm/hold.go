@@ -62,7 +62,7 @@ func (t *tables) waitFor(o Orphan) api.Reason {
 		return reason.ClusterHeld.New()
 	}
 	if n, _ := t.nodes.get(o.NodeID); n.node != nil && n.node.Status == api.NodeDown {
-		return reason.LostOrphan.New(o.NodeName, o.NodeID[:min(len(o.NodeID), 8)])
+		return reason.LostOrphan.New(o.NodeName, t.LostNode(o.NodeID))
 	}
 	return reason.AwaitOrphan.New(o.NodeName)
 }

@@ -29,7 +29,7 @@ func (t *tables) oneOffRun(j *job) model.OneOffRun {
 	if a.id != 0 {
 		run.Allocation, run.Active = a.id, !t.confirmedGone(&a)
 		if n, _ := t.nodes.get(t.names[a.node]); run.Active && n.node.Status == api.NodeDown {
-			run.DownNode = n.node.Name
+			run.DownNode = t.LostNode(n.id)
 		}
 	}
 	open := t.evaluations.get(t.counters(j.handle).open)
@@ -65,9 +65,12 @@ func (s *state) openConsole(parent *api.Job, r *api.ConsoleRequest, who string) 
 	writesToService := r.Write && !parent.Type.Completes()
 	// yields reports whether an instance must stop, so that the console can write to its volume. Without r.Write, only
 	// a crashing instance must. A run of a periodic or parameterized job never must, because it ends by itself.
-	yields := func(a *allocation, _ api.VolumeRequest) bool {
+	yields := func(a *allocation, v api.VolumeRequest) bool {
 		if parent.Launches() {
 			return false
+		}
+		if r.Release && slices.Contains(t.Release.Volumes, v.Name) {
+			return true
 		}
 		return s.crashing(a) || writesToService
 	}

@@ -196,6 +196,7 @@ func (s *state) registerJob(spec *api.Job, r registration) RegisteredJob {
 	accepted.StoppedBy = ""
 	accepted.Stable = false
 	accepted.Unreleased = pendingReleases(next, spec, r)
+	accepted.ReleasedAt = time.Time{}
 	accepted.KeptCounts = accepted.CountsToKeep(old)
 	accepted.Launched = launch.FirstLaunch(old, &accepted, accepted.SubmittedAt)
 	if old != nil {

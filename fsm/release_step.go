@@ -43,6 +43,7 @@ func (s *state) releaseSucceeded(run *api.Job) {
 	}
 	for i, v := range row.versions {
 		if released := v.job.Released(source.job.Task(task)); released != v.job {
+			released.ReleasedAt = s.time()
 			row = s.replaceVersion(row, i, released)
 		}
 	}

@@ -106,7 +106,7 @@ func (s *state) rewindAllocations(r rewind) {
 func (s *state) rewindJobs(r rewind) {
 	for old := range s.snapshot().Jobs() {
 		row, j := s.jobs.get(old.Name), *old
-		times := []*time.Time{&j.SubmittedAt, &j.Run.DequeuedAt}
+		times := []*time.Time{&j.SubmittedAt, &j.ReleasedAt, &j.Run.DequeuedAt}
 		j.Launched = cloned(j.Launched)
 		if j.Launched != nil {
 			times = append(times, &j.Launched.Time, &j.Launched.BlockedSince)

@@ -45,7 +45,7 @@ var keptTimes = []string{
 	"model.Notification.At", "model.Event.At", "model.TimelineEntry.Since",
 	// These are only corrected in a job's current version and its latest deployment.
 	"api.Job.SubmittedAt", "api.Launched.Time", "api.Launched.BlockedSince", "api.Scaling.At",
-	"api.RunState.DequeuedAt",
+	"api.RunState.DequeuedAt", "api.Job.ReleasedAt",
 	"model.Deployment.CreatedAt", "model.Deployment.ModifiedAt", "model.Deployment.ProgressAt",
 	"model.Deployment.Since",
 	// Backups identify their cluster by these.

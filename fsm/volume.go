@@ -162,24 +162,27 @@ func (s *Snapshot) OwnLabel(name string, l api.VolumeLabel) api.VolumeLabel {
 	return l
 }
 
-// existingOrNewVolume returns the volume that a directory's name and label refer to, or a new one that has yet to be
-// stored.
-func (s *state) existingOrNewVolume(node, name string, l api.VolumeLabel) api.Volume {
-	candidates := s.volumes.volumesOnNode(node, name)
+// existingVolume returns the volume that a directory's name and label refer to, or the zero Volume.
+func (t *tables) existingVolume(node, name string, l api.VolumeLabel) api.Volume {
+	candidates := t.volumes.volumesOnNode(node, name)
 	if l.Kind != api.VolumePerNode {
-		candidates = s.volumes.named(name, l.Kind)
+		candidates = t.volumes.named(name, l.Kind)
 	}
-	v := firstVolume(candidates, func(v *api.Volume) bool {
+	return firstVolume(candidates, func(v *api.Volume) bool {
 		if v.Kind != l.Kind {
 			return false
 		}
 		sameSlot := v.Owner == l.Owner && v.Slot == l.Slot
 		return l.Kind != api.VolumeOffered || sameSlot
 	})
-	if v.ID == "" {
-		return s.newVolume(node, name, l)
+}
+
+// existingOrNewVolume is like existingVolume, but returns a new volume that has yet to be stored if there is none.
+func (s *state) existingOrNewVolume(node, name string, l api.VolumeLabel) api.Volume {
+	if v := s.existingVolume(node, name, l); v.ID != "" {
+		return v
 	}
-	return v
+	return s.newVolume(node, name, l)
 }
 
 // volumeWithoutHome is like existingOrNewVolume, but returns a new volume instead of an offered one that already has a

@@ -43,6 +43,7 @@ type BackedUpVolume struct {
 	Lineage string
 	// Restore and RestoredFrom are the IDs of the latest restore into the volume, and of its backup.
 	Restore, RestoredFrom string        `json:",omitempty"`
+	RestoredMoment        string        `json:",omitempty"` // see api.VolumeRestore.Moment
 	Stores                []VolumeStore `json:",omitempty"` // immutable once stored
 	// Writer is kept for the last backup, which may come after the job was purged.
 	Writer VolumeWriter `json:",omitzero"`
@@ -80,8 +81,12 @@ type VolumeBackupResults struct {
 	LastGood time.Time `json:",omitzero"`
 	Size     int64     `json:",omitempty"`
 	Dump     bool      `json:",omitempty"`
+	Moment   string    `json:",omitempty"` // of the latest backup; see rpc.BackupResult
 	Bases    LogBases  `json:",omitzero"`
 	System   uint64    `json:",omitempty"` // of the PostgreSQL in the latest backup, if that is known
+
+	// Newer is the time of a backup that has later data than the volume.
+	Newer time.Time `json:",omitzero"`
 
 	Failures int       `json:",omitempty"` // consecutive failed attempts
 	FailedAt time.Time `json:",omitzero"`
@@ -105,7 +110,7 @@ func (v BackedUpVolume) Store(to string) (VolumeStore, bool) {
 func (s VolumeStore) Status() api.VolumeBackupStatus {
 	return api.VolumeBackupStatus{To: s.To, Every: s.Every, Since: s.Since, LastGood: s.LastGood, Size: s.Size,
 		Dump: s.Dump, ReadBack: s.ReadBack, Error: cmp.Or(s.Error, s.CheckError), Damage: s.Damage, Stopped: s.Stopped,
-		Log: s.logStatus(), StartedOver: s.StartedOver()}
+		Log: s.logStatus(), StartedOver: s.StartedOver(), Newer: s.newerData()}
 }
 
 func newBackedUpVolumes() rowtree.Tree[BackedUpVolume] {
@@ -297,7 +302,7 @@ func (s *state) rewindVolumeBackups(r rewind) {
 		r.past(&v.Rehearsal.Time)
 		s.changeStores(v, func(store *VolumeStore) {
 			r.past(&store.Since, &store.LastGood, &store.FailedAt, &store.ReadBack, &store.Stopped,
-				&store.Log.Until, &store.Log.Gap, &store.Bases.Since)
+				&store.Log.Until, &store.Log.Gap, &store.Log.RolledBack, &store.Newer, &store.Bases.Since)
 		})
 	}
 }

@@ -60,7 +60,7 @@ func TestBackupsOutliveEveryReport(t *testing.T) {
 	for name, reported := range map[string][]api.NodeVolume{
 		"no directory":      nil,
 		"another directory": {{Name: "data", Path: "/data", CopyRecord: api.CopyRecord{ID: "other"}}},
-		"emptied":           {{Name: "data", Path: "/data", CopyRecord: api.CopyRecord{ID: copyOn("n1"), Emptied: true}}},
+		"emptied":           {{Name: "data", CopyRecord: api.CopyRecord{ID: copyOn("n1"), Emptied: true}}},
 	} {
 		c, n := backedUpCluster(t), testNode("n1")
 		n.Volumes = reported

@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 
 	"cube/api"
@@ -33,7 +35,8 @@ func (b *RecordVolumeSizes) apply(s *state, _ string) Result {
 
 // VolumeData describes the data in a node's volume. The node and the volume may be gone.
 func (t *tables) VolumeData(node, volume string) api.VolumeData {
-	d := api.VolumeData{Volume: volume, NodeID: node, Lost: true, Backups: t.VolumeBackups(node, volume)}
+	d := api.VolumeData{Volume: volume, NodeID: node, Lost: true, LostNode: t.LostNode(node),
+		Backups: t.VolumeBackups(node, volume)}
 	var b api.VolumeBinding
 	if bound := t.volumes.bindingsOnNode(node, volume); len(bound) > 0 {
 		b = t.mainBinding(bound)
@@ -91,9 +94,43 @@ func (s *Snapshot) DataOnNode(n *api.Node) (out []api.VolumeData) {
 	return out
 }
 
-// NeedsRecovery reports whether instances would wait for the node if it were lost, for its data or its locks.
-func (s *Snapshot) NeedsRecovery(node string) bool {
-	bound := func(v api.Volume) bool { return !s.volumes.unbound(node, v.Name) }
-	return slices.ContainsFunc(s.volumes.volumesOnNode(node, ""), bound) ||
-		len(s.LockedBy(node))+len(s.HostBindingsOn(node)) > 0
+// LostNodes returns what selects each node that is down, or removed while volumes wait for it, by its ID. That is its
+// name, or the start of its ID if another of them has that name too.
+func (t *tables) LostNodes() map[string]string {
+	lost := map[string]string{}
+	t.volumes.rows.Scan(func(v api.Volume) bool {
+		if home := v.Home(); home != nil && t.isLost(home.NodeID) {
+			lost[home.NodeID] = home.NodeName
+		}
+		return true
+	})
+	t.nodes.rows.Scan(func(n nodeRow) bool {
+		if n.node.Status == api.NodeDown {
+			lost[n.id] = n.node.Name
+		}
+		return true
+	})
+	named := map[string]int{}
+	for _, name := range lost {
+		named[name]++
+	}
+	for id, name := range lost {
+		if named[name] > 1 {
+			lost[id] = fmt.Sprintf("%.8s", id)
+		}
+	}
+	return lost
+}
+
+func (t *tables) isLost(node string) bool {
+	n, known := t.nodes.get(node)
+	return !known || n.node.Status == api.NodeDown
+}
+
+// LostNode is LostNodes for one node. It returns "" for a node that is up.
+func (t *tables) LostNode(id string) string {
+	if !t.isLost(id) {
+		return ""
+	}
+	return cmp.Or(t.LostNodes()[id], fmt.Sprintf("%.8s", id))
 }

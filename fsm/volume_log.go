@@ -18,6 +18,8 @@ type VolumeLog struct {
 	System  uint64 `json:",omitempty"` // the system identifier of the PostgreSQL that last answered
 
 	Until, Gap time.Time `json:",omitzero"`
+	// RolledBack is when the database was last found to lack a part of the stored log.
+	RolledBack time.Time `json:",omitzero"`
 	Starting   bool      `json:",omitempty"`
 	Error      string    `json:",omitempty"`
 }
@@ -32,6 +34,25 @@ type LogBases struct {
 // StartedOver reports whether the volume now holds a different database than its latest backup does.
 func (s VolumeStore) StartedOver() bool {
 	return s.System != 0 && s.Log.System != 0 && s.System != s.Log.System
+}
+
+// Undecided reports whether the volume gets no backups until somebody decides which data is the right one.
+func (s VolumeStore) Undecided() bool { return s.StartedOver() || s.RolledBack() }
+
+// RolledBack reports whether the store has later data than the volume.
+func (s VolumeStore) RolledBack() bool { return !s.newerData().IsZero() }
+
+// RolledBack reports whether VolumeStore.RolledBack is true for any store.
+func (v BackedUpVolume) RolledBack() bool {
+	return slices.ContainsFunc(v.Stores, VolumeStore.RolledBack)
+}
+
+// newerData returns api.VolumeBackupStatus.Newer. The next backup is the only record that somebody has accepted it.
+func (s VolumeStore) newerData() time.Time {
+	if s.Log.RolledBack.After(s.LastGood) {
+		return api.Latest(api.Latest(s.Newer, s.LastGood), s.Log.Gap)
+	}
+	return s.Newer
 }
 
 // StartedOver reports whether VolumeStore.StartedOver is true for any store.

@@ -13,30 +13,48 @@ import (
 // keptVolumeMoves is the number of volume moves to retain. Beyond this limit, the oldest finished move is deleted.
 const keptVolumeMoves = 50
 
-// MoveVolume starts a volume move. It locks the volume on both nodes and stops any instances using the volume.
+// MoveVolume starts a volume move, and those of the rest of its VolumeSet. It locks the volumes on both nodes and stops
+// the instances that use them.
 type MoveVolume struct{ Volume, From, To string }
 
 func (c *MoveVolume) apply(s *state, _ string) Result {
-	if err := s.CheckMove(c); err != nil {
+	r, err := s.PlanMove(c)
+	if err != nil {
 		return refused(s.index, err)
 	}
-	from, _ := s.nodes.get(c.From)
-	to, _ := s.nodes.get(c.To)
-	s.beginMove(s.VolumeAt(c.From, c.Volume), &api.VolumeMove{Volume: *from.node.Volume(c.Volume), From: c.From,
-		To: c.To, FromName: from.node.Name, Stage: api.MoveStopping})
-	s.stopUsers(c.From, c.Volume, reason.VolumeMovesTo.New(c.Volume, to.node.Name))
+	s.beginMoves(s.VolumeAt(c.From, c.Volume), s.newMove(c), r)
 	return s.done()
+}
+
+func (t *tables) newMove(c *MoveVolume) *api.VolumeMove {
+	from, _ := t.nodes.get(c.From)
+	return &api.VolumeMove{Volume: *from.node.Volume(c.Volume), From: c.From, To: c.To, FromName: from.node.Name,
+		Stage: api.MoveStopping}
 }
 
 // beginMove gives a volume its incoming copy. v is zero for a directory that no job has written to.
 func (s *state) beginMove(v api.Volume, m *api.VolumeMove) {
 	to, _ := s.nodes.get(m.To)
 	m.ID = s.text.Format(s.newID())
+	m.Set = cmp.Or(m.Set, m.ID)
 	m.ToName = to.node.Name
 	m.By, m.StartedAt = s.by, s.time()
 	m.Volume.Label = cmp.Or(v.VolumeLabel, m.Volume.Label)
 	s.putMove(m)
 	s.stepVolume(v, volume.Filling{Node: eventNode(to.node)})
+	if m.Stage == api.MoveStopping {
+		s.stopForMove(m)
+	}
+}
+
+func (s *state) stopForMove(m *api.VolumeMove) {
+	if m.Backup == nil {
+		s.stopUsers(m.From, m.Volume.Name, reason.VolumeMovesTo.New(m.Volume.Name, m.ToName))
+		return
+	}
+	for _, node := range []string{m.From, m.To} {
+		s.stopUsers(node, m.Volume.Name, reason.VolumeRestoring.New(m.Volume.Name))
+	}
 }
 
 // switchCopies makes the incoming copy of a move or a restore the current one.
@@ -95,6 +113,9 @@ func (s *state) stopUsers(node, volume string, why api.Reason) {
 
 // AdvanceVolumeMove records a volume move's progress. The command is rejected if the move cannot advance to the
 // requested stage, for example because it has since been canceled.
+//
+// The moves of a set fail together, and switch together. Until all have their data, api.MoveSwitched only notes that
+// this one has.
 type AdvanceVolumeMove struct {
 	ID            string
 	Stage         api.VolumeMoveStage
@@ -108,28 +129,54 @@ func (c *AdvanceVolumeMove) apply(s *state, _ string) Result {
 		return refused(s.index, api.Errorf(api.CodeConflict, "the volume move was modified concurrently"))
 	}
 	m := *old
-	m.Stage = c.Stage
 	if c.Total > 0 {
 		m.Copied, m.Total = c.Copied, c.Total
 	}
-	switch c.Stage {
-	case api.MoveReverting:
-		m.Failure = reason.Limit(c.Failure, api.MaxStatusMessage)
-	case api.MoveStopping:
-		for _, node := range []string{m.From, m.To} {
-			s.stopUsers(node, m.Volume.Name, reason.VolumeRestoring.New(m.Volume.Name))
+	if c.Stage == api.MoveSwitched && !s.othersMaySwitch(&m) {
+		m.Received = true
+		s.putMove(&m)
+		return s.done()
+	}
+	s.advanceMove(m, c.Stage, c.Failure)
+	if c.Stage == api.MoveSwitched || c.Stage == api.MoveReverting {
+		for _, other := range s.volumes.othersOfSet(&m) {
+			s.advanceMove(*other, c.Stage, reason.VolumeStays.New(m.Volume.Name, c.Failure))
 		}
+	}
+	return s.done()
+}
+
+// advanceMove stores a move at its next stage. failure only counts for api.MoveReverting.
+func (s *state) advanceMove(m api.VolumeMove, stage api.VolumeMoveStage, failure api.Reason) {
+	m.Stage = stage
+	switch stage {
+	case api.MoveReverting:
+		m.Failure = reason.Limit(failure, api.MaxStatusMessage)
+	case api.MoveStopping:
+		s.stopForMove(&m)
 	case api.MoveSwitched:
 		s.switchCopies(&m)
 	case api.MoveFailed:
 		s.abandonCopy(&m)
 	}
 	s.putMove(&m)
-	return s.done()
 }
 
-// VolumeMoveMayAdvance reports whether m can currently advance to the given stage.
+// VolumeMoveMayAdvance reports whether AdvanceVolumeMove would accept the stage for m, and change something.
 func (t *tables) VolumeMoveMayAdvance(m *api.VolumeMove, to api.VolumeMoveStage) bool {
+	if to == api.MoveSwitched && m.Received && !t.othersMaySwitch(m) {
+		return false
+	}
+	return t.mayAdvanceAlone(m, to)
+}
+
+func (t *tables) othersMaySwitch(m *api.VolumeMove) bool {
+	return !slices.ContainsFunc(t.volumes.othersOfSet(m), func(o *api.VolumeMove) bool {
+		return !o.Received || !t.mayAdvanceAlone(o, api.MoveSwitched)
+	})
+}
+
+func (t *tables) mayAdvanceAlone(m *api.VolumeMove, to api.VolumeMoveStage) bool {
 	if m.Backup != nil {
 		switch to {
 		case api.MoveChecking:
@@ -139,6 +186,9 @@ func (t *tables) VolumeMoveMayAdvance(m *api.VolumeMove, to api.VolumeMoveStage)
 		}
 	}
 	switch to {
+	case api.MoveStopping: // It goes along with a restore.
+		isChecked := func(o *api.VolumeMove) bool { return o.Backup != nil && o.Stage == api.MoveChecking }
+		return m.Stage == api.MoveChecking && !slices.ContainsFunc(t.volumes.othersOfSet(m), isChecked)
 	case api.MoveCopying:
 		// The source node must be ready. If the node is down, its instances may still be writing to the volume even
 		// though they are marked lost.
@@ -236,8 +286,22 @@ func (s *state) restoreVolumeMove(r *reader) {
 	}
 }
 
-// CheckMove returns an error if the move cannot be started.
-func (t *tables) CheckMove(c *MoveVolume) error {
+// PlanMove returns what a move would take along, or why it can't be started.
+func (t *tables) PlanMove(c *MoveVolume) (Relocation, error) {
+	if err := t.checkMove(c); err != nil {
+		return Relocation{}, err
+	}
+	v := t.VolumeAt(c.From, c.Volume)
+	r, err := t.relocation(v, c.To, "")
+	for _, lost := range r.Lost {
+		if err == nil && lost.Home().NodeID == c.From { // Its disk may only need to be mounted.
+			err = mustStayWith(v, lost, api.Errorf(api.CodeConflict, "its data is missing. See 'cube volume status %s'", lost.Name))
+		}
+	}
+	return r, err
+}
+
+func (t *tables) checkMove(c *MoveVolume) error {
 	for _, id := range []string{c.From, c.To} {
 		n, ok := t.nodes.get(id)
 		switch {
@@ -246,9 +310,7 @@ func (t *tables) CheckMove(c *MoveVolume) error {
 		case slices.Contains(n.node.MovingVolumes, c.Volume):
 			return volumeMoving(n.node, c.Volume)
 		case n.node.Status == api.NodeDown && id == c.From && !t.volumes.unbound(id, c.Volume):
-			data := t.VolumeData(id, c.Volume)
-			return api.Errorf(api.CodeConflict, "node %s is down, so its data cannot be copied. If the node is permanently lost, run '%s'", n.node.Name,
-				cmp.Or(data.RestoreCommand(), "cube volume release -node "+n.node.Name+" "+c.Volume))
+			return api.Errorf(api.CodeConflict, "node %s is down, so its data cannot be copied. If the machine is gone for good, run '%s'", n.node.Name, api.RecoverCommand(t.LostNode(id)))
 		case n.node.EngineDown() && id == c.From:
 			return api.Errorf(api.CodeConflict, "node %[1]s is unhealthy, so an instance may still write to the volume. Repair it first: see 'cube node status %[1]s'", n.node.Name)
 		case n.node.Status != api.NodeReady:
@@ -262,6 +324,7 @@ func (t *tables) checkMovedVolume(c *MoveVolume) error {
 	from, _ := t.nodes.get(c.From)
 	to, _ := t.nodes.get(c.To)
 	v, other := from.node.Volume(c.Volume), to.node.Volume(c.Volume)
+	backups, _ := t.BackedUpVolumeAt(c.From, c.Volume)
 	switch {
 	case v == nil:
 		return api.Errorf(api.CodeNotFound, "node %s has no volume %.80q", from.node.Name, c.Volume)
@@ -269,6 +332,8 @@ func (t *tables) checkMovedVolume(c *MoveVolume) error {
 		return api.Errorf(api.CodeConflict, "volume %s is already on node %s", c.Volume, to.node.Name)
 	case v.Emptied || v.State.IsSpare():
 		return api.Errorf(api.CodeConflict, "volume %[1]s on node %[2]s was emptied or replaced. See 'cube volume status %[1]s'", c.Volume, from.node.Name)
+	case backups.RolledBack(): // Nothing would show that the new copy is older than the backups.
+		return api.Errorf(api.CodeConflict, "volume %s has older data than its backup. First decide which to keep: see 'cube status'", c.Volume)
 	case v.System:
 		return api.Errorf(api.CodeConflict, "volume %s is a system path and cannot be moved", c.Volume)
 	case other != nil && other.Namespaces.String() != v.Namespaces.String():

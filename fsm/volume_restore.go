@@ -8,7 +8,8 @@ import (
 )
 
 // RestoreVolume starts a move whose source is a backup. It locks the volume on both nodes, but stops no instance until
-// the backup has been checked. See api.VolumeMove.Backup.
+// the backup has been checked. If the volume changes nodes, the rest of its VolumeSet moves along.
+// See api.VolumeMove.Backup.
 type RestoreVolume struct {
 	Volume   api.NodeVolume
 	From, To string
@@ -16,24 +17,16 @@ type RestoreVolume struct {
 }
 
 func (c *RestoreVolume) apply(s *state, _ string) Result {
-	if err := s.checkRestore(c); err != nil {
+	r, err := s.PlanRestore(c)
+	if err != nil {
 		return refused(s.index, err)
 	}
-	m := &api.VolumeMove{Volume: c.Volume, From: c.From, To: c.To, Stage: api.MoveChecking, Backup: new(c.Backup),
-		FromName: s.VolumeData(c.From, c.Volume.Name).NodeName}
-	v := s.VolumeAt(c.From, c.Volume.Name)
-	if v.ID == "" && c.Volume.Label.Owner != "" {
-		v = s.volumeWithoutHome(c.To, c.Volume.Name, c.Volume.Label)
+	v := s.restoredVolume(c)
+	if v.ID == "" && v.Owner != "" {
+		v = s.newVolume(c.To, v.Name, v.VolumeLabel)
 	}
-	if c.From != c.To && !c.Backup.Off {
-		if err := s.checkUsersCanFollow(c.From, c.Volume.Name); err != nil {
-			return refused(s.index, err)
-		}
-	}
-	if err := checkHomeUnmoved(v, m); err != nil {
-		return refused(s.index, err)
-	}
-	s.beginMove(v, m)
+	s.beginMoves(v, &api.VolumeMove{Volume: c.Volume, From: c.From, To: c.To, Stage: api.MoveChecking,
+		Backup: new(c.Backup), FromName: s.VolumeData(c.From, c.Volume.Name).NodeName}, r)
 	// The user says that the old machine is off, so mark its node as down now. After a restore of the cluster, a lost
 	// node would look ready for minutes.
 	if c.Backup.Off {
@@ -42,10 +35,42 @@ func (c *RestoreVolume) apply(s *state, _ string) Result {
 	return s.done()
 }
 
+// PlanRestore returns what a restore would take along, or why it can't be started.
+func (t *tables) PlanRestore(c *RestoreVolume) (Relocation, error) {
+	if err := t.checkRestore(c); err != nil {
+		return Relocation{}, err
+	}
+	off := ""
+	if c.Backup.Off {
+		off = c.From
+	} else if c.From != c.To {
+		if err := t.checkUsersCanFollow(c.From, c.Volume.Name); err != nil {
+			return Relocation{}, err
+		}
+	}
+	v := t.restoredVolume(c)
+	if err := checkHomeUnmoved(v, c.From); err != nil {
+		return Relocation{}, err
+	}
+	return t.relocation(v, c.To, off)
+}
+
+// restoredVolume returns the volume that a restore fills. If that has no row, it only has its name and its label.
+func (t *tables) restoredVolume(c *RestoreVolume) api.Volume {
+	if v := t.VolumeAt(c.From, c.Volume.Name); v.ID != "" || c.Volume.Label.Owner == "" {
+		return v
+	}
+	v := t.existingVolume(c.To, c.Volume.Name, c.Volume.Label)
+	if v.ID == "" || (v.Home() != nil && v.Kind == api.VolumeOffered) { // See volumeWithoutHome.
+		return api.Volume{Name: c.Volume.Name, VolumeLabel: c.Volume.Label}
+	}
+	return v
+}
+
 func (t *tables) moveInTheWay(m *api.VolumeMove) error {
 	advice := "See 'cube volume status " + m.Volume.Name + "'"
 	if !m.Cancelable() && !t.controls(m.To) {
-		advice = fmt.Sprintf("That waits for node %s. If it is permanently lost, run 'cube node remove %.8s'", m.ToName,
+		advice = fmt.Sprintf("That waits for node %s. If the machine is gone for good, first run 'cube node remove %.8s'", m.ToName,
 			m.To)
 	}
 	return api.Errorf(api.CodeConflict, "volume %s is already being moved or restored. %s", m.Volume.Name, advice)
@@ -123,7 +148,7 @@ func (t *tables) checkNoLiveData(node, volume string) error {
 
 // CheckDisplaced returns an error if what the user has agreed to for a restore no longer holds.
 func (t *tables) CheckDisplaced(m *api.VolumeMove) error {
-	if err := checkHomeUnmoved(t.incomingVolume(m.To, m.Volume.Name), m); err != nil {
+	if err := checkHomeUnmoved(t.incomingVolume(m.To, m.Volume.Name), m.From); err != nil {
 		return err
 	}
 	if m.From == "" || m.From == m.To {
@@ -144,8 +169,8 @@ func (t *tables) CheckDisplaced(m *api.VolumeMove) error {
 }
 
 // checkHomeUnmoved returns an error if the volume has got a home that the restore wasn't planned for.
-func checkHomeUnmoved(v api.Volume, m *api.VolumeMove) error {
-	if home := v.Home(); home != nil && home.NodeID != m.From {
+func checkHomeUnmoved(v api.Volume, from string) error {
+	if home := v.Home(); home != nil && home.NodeID != from {
 		return api.Errorf(api.CodeConflict, "job %q has started with another volume on node %s: run the command again",
 			v.Owner, home.NodeName)
 	}
@@ -181,7 +206,7 @@ func (t *tables) mayTakeOver(m *api.VolumeMove, stage api.VolumeMoveStage) bool 
 // backup that the volume was restored from, or zero.
 func (s *state) restartBackups(v BackedUpVolume, restore string, from VolumeBackupResults) {
 	v = BackedUpVolume{VolumeHome: v.VolumeHome, Lineage: v.Lineage, Restore: restore, RestoredFrom: from.LastID,
-		Stores: v.Stores}
+		RestoredMoment: from.Moment, Stores: v.Stores}
 	s.changeStores(v, func(store *VolumeStore) {
 		old := *store
 		*store = VolumeStore{To: old.To, Every: old.Every, Since: s.time(),
@@ -200,7 +225,8 @@ func (s *state) noteRestore(m *api.VolumeMove, restored VolumeRef) {
 	v.Lineage = m.Backup.Lineage
 	var from VolumeBackupResults
 	if m.Backup.Source == api.FromBackup {
-		from = VolumeBackupResults{LastID: m.Backup.ID, Size: m.Total, LastGood: api.Earliest(m.Backup.Time, s.time())}
+		from = VolumeBackupResults{LastID: m.Backup.ID, Moment: m.Backup.Moment, Size: m.Total,
+			LastGood: api.Earliest(m.Backup.Time, s.time())}
 	}
 	s.restartBackups(v, m.ID, from)
 }

@@ -41,5 +41,8 @@ func (r *request) hostPathAdvice(slot uint32) api.Reason {
 		return ""
 	}
 	name := api.InstanceName(r.job.Name, r.task.Name, slot)
+	if !isUp(r.view.node(b.NodeID)) {
+		return reason.BoundToDead.New(name, b.Source, b.NodeName, r.view.lostNode(b.NodeID, b.NodeName))
+	}
 	return reason.BoundToHost.New(name, b.Source, b.NodeName, fmt.Sprintf("%.8s", b.NodeID))
 }

@@ -62,6 +62,8 @@ type State interface {
 	WriteLocks() []api.WriteLock
 	// VolumeData describes the data in a node's volume. It is only called to explain why a slot is waiting.
 	VolumeData(node, volume string) api.VolumeData
+	// LostNode returns what selects a node that is down or removed. It is only called to explain, like VolumeData.
+	LostNode(id string) string
 	// JobRows yields the job's live allocations plus the most recent allocation in each slot, sorted by task, slot and
 	// ID.
 	JobRows(job string) iter.Seq[model.AllocationRow]

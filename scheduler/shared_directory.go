@@ -48,7 +48,7 @@ func (r *request) waitingForLock(l *api.WriteLock) (_ *request, advice api.Reaso
 	}}, r.fixed...)
 	switch {
 	case !reconnecting(r.view.node(l.NodeID)):
-		advice = reason.LostWriter.New(l.Directory, l.NodeName, fmt.Sprintf("%.8s", l.NodeID))
+		advice = reason.LostWriter.New(l.Directory, l.NodeName, r.view.lostNode(l.NodeID, l.NodeName))
 	case l.Job != "" && l.Job != r.job.Name:
 		advice = reason.OtherWriter.New(l.Directory, model.NameSeenBy(r.job.Name, l.Job))
 	}

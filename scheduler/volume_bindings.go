@@ -301,6 +301,9 @@ func (r *request) replacedNode(b api.VolumeBinding) (id string, status api.NodeS
 	return id, old.Status
 }
 
+// lostNode returns what selects a node in the advice for its loss. In a simulation, the state may not have lost it.
+func (v *view) lostNode(id, name string) string { return cmp.Or(v.state.LostNode(id), name) }
+
 // explainSlot records in e why the slot cannot be placed, along with advice on resolving any volume problems.
 func (r *request) explainSlot(e *api.Explanation, slot uint32) {
 	r.forSlot(slot).explain(e)
@@ -381,14 +384,13 @@ func (r *request) lostAdvice(name string, b api.VolumeBinding) api.Reason {
 			return reason.BoundToCopy.New(name, b.Volume, b.NodeName, n.Name, fmt.Sprintf("%.8s", v.ID))
 		}
 	}
-	id, status := r.replacedNode(b)
+	if !isUp(r.view.node(b.NodeID)) {
+		return reason.BoundToDead.New(name, b.Volume, b.NodeName, r.view.lostNode(b.NodeID, b.NodeName))
+	}
 	data := r.view.state.VolumeData(b.NodeID, b.Volume)
 	if good := api.LastGoodBackup(data.Backups); good != nil {
-		return reason.BoundToBackup.New(name, b.Volume, b.NodeName, cmp.Or(id, b.NodeName),
-			strconv.FormatBool(data.Several), strconv.FormatBool(good.Dump))
-	}
-	if id != "" {
-		return reason.BoundToOldNode.New(name, b.Volume, b.NodeName, id, string(status))
+		return reason.BoundToBackup.New(name, b.Volume, b.NodeName, strconv.FormatBool(data.Several),
+			strconv.FormatBool(good.Dump))
 	}
 	return reason.BoundToLost.New(name, b.Volume, b.NodeName)
 }

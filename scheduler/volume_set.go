@@ -6,12 +6,13 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/model"
 )
 
 // VolumeSet is a set of volumes that need one new node, along with the instances that have to run there.
 type VolumeSet struct {
 	Volumes   []string
-	Instances []TaskOfJob // a task appears once for each of its instances
+	Instances []model.TaskOfJob // a task appears once for each of its instances
 	// RulesOut returns why a node can't take the data, or "". It is asked again after each choice for another set.
 	RulesOut func(*api.Node) api.Reason
 
@@ -22,15 +23,9 @@ type VolumeSet struct {
 	siblings []int32 // how many instances of its tasks each node has
 }
 
-// TaskOfJob is a task with its job.
-type TaskOfJob struct {
-	Job  *api.Job
-	Task *api.Task
-}
-
 // NodeRefusal says why a node was not chosen.
 type NodeRefusal struct {
-	Node string // its name
+	Node *api.Node
 	Why  api.Reason
 }
 
@@ -103,7 +98,7 @@ func (set *VolumeSet) candidates(v *view) (fitting []int, refusals []NodeRefusal
 		}
 		refused := cmp.Or(set.RulesOut(n), why[node], lacksRoom(n, set.total(), v.free[node]))
 		if refused != "" {
-			refusals = append(refusals, NodeRefusal{n.Name, refused})
+			refusals = append(refusals, NodeRefusal{n, refused})
 		} else {
 			fitting = append(fitting, node)
 		}

@@ -60,9 +60,10 @@ const (
 	ClusterHeld     = Plain("cluster-held")
 	NotReported     = Plain("not-reported")
 	AwaitOrphan     = Args1[string]("await-orphan")            // node
-	LostOrphan      = Args2[string, string]("lost-orphan")     // node, its ID
+	LostOrphan      = Args2[string, string]("lost-orphan")     // node, what selects it
 	BoundMoving     = Args2[string, string]("bound-moving")    // instance, volume
 	VolumeMovesTo   = Args2[string, string]("volume-moves-to") // volume, node
+	VolumeStays     = Args2[string, Reason]("volume-stays")    // the other volume, why its move failed
 	VolumeCancelled = Args1[string]("volume-cancelled")        // user
 	VolumeRestored  = Plain("volume-restored")
 	VolumeNodeLost  = Args1[string]("volume-node-lost") // node
@@ -76,10 +77,10 @@ const (
 	VolumeLimit    = Args1[int]("volume-limit")                                // volumes
 	// volume, node, node ID, node status
 	VolumeOnOldNode = Args4[string, string, string, string]("volume-on-old-node")
-	// instance, volume, node, node ID, node status
-	BoundToOldNode = Args5[string, string, string, string, string]("bound-to-old-node")
-	// args: instance, volume, node, the node's name or ID, VolumeData.Several, VolumeBackupStatus.Dump
-	BoundToBackup = Args6[string, string, string, string, string, string]("bound-to-backup")
+	// instance, volume or host path, node, what selects that node
+	BoundToDead = Args4[string, string, string, string]("bound-to-dead")
+	// instance, volume, node, whether several instances have such a volume, whether the backup is a dump
+	BoundToBackup = Args5[string, string, string, string, string]("bound-to-backup")
 
 	ChooseCopy    = Args3[string, string, string]("choose-copy") // volume, node, its copy
 	TooFewVolumes = Args1[string]("too-few-volumes")             // volume
@@ -307,5 +308,5 @@ const (
 	OrderShared     = Args1[string]("order-shared")
 	WriteLocked     = Args2[string, string]("write-locked")        // node
 	OtherWriter     = Args2[string, string]("other-writer")        // job
-	LostWriter      = Args3[string, string, string]("lost-writer") // node, short node ID
+	LostWriter      = Args3[string, string, string]("lost-writer") // directory, node, what selects it
 )

@@ -17,21 +17,12 @@ import (
 // they count as one problem.
 func machineID(n *api.Node) string { return "machine/" + n.ID }
 
-// NodeDownProblem describes a node that is down. If other such nodes have its name, the hint uses its ID.
-func NodeDownProblem(n *api.Node, sharesName, hasVolumes bool) api.Problem {
-	verb := "remove"
-	if hasVolumes {
-		verb = "recover"
-	}
-	node := n.Name
-	if sharesName {
-		node = fmt.Sprintf("%.8s", n.ID)
-	}
+// NodeDownProblem describes a node that is down. node is what selects it in a command.
+func NodeDownProblem(n *api.Node, node string) api.Problem {
 	p := api.Problem{ID: machineID(n), Kind: api.KindNodeDown, NodeID: n.ID,
 		Object: api.ProblemNode, Name: n.Name, Severity: api.SeverityError, Summary: "Node is down",
 		Reason: "The servers can't reach the node: " + cmp.Or(Reason(n.StatusReason), "connection lost") + ".",
-		Hint: fmt.Sprintf("Check the machine and its Cube agent. If it is gone for good, run 'cube node %s %s'.",
-			verb, node)}
+		Hint:   "Check the machine and its Cube agent. " + LostMachineAdvice(node) + "."}
 	if n.Drain != nil && !n.Drain.Active() {
 		p.Severity = api.SeverityWarning // The node was drained first, so this is probably maintenance.
 	}
@@ -161,7 +152,7 @@ func ServerDownProblem(c *api.ClusterStatus, s *api.ServerStatus) api.Problem {
 	p := api.Problem{ID: "server/" + s.ID, Kind: api.KindServerDown, Object: api.ProblemServer, Name: s.Name,
 		Severity: api.SeverityWarning, Summary: "Server is unhealthy",
 		Reason: "The server's health check failed: " + cmp.Or(s.Trouble, "no known leader") + ".",
-		Hint:   fmt.Sprintf("Check the machine and its Cube agent. If it is gone for good, run 'cube node remove %s'.", s.Name)}
+		Hint:   "Check the machine and its Cube agent. " + LostMachineAdvice(s.Name) + "."}
 	if s.Voter && c.Spare == 0 {
 		p.Reason += " If another server fails, the cluster will stop accepting changes."
 	}

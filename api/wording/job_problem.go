@@ -33,8 +33,8 @@ func NotPlacedProblem(j *api.Job, e *api.Explanation, nearest *api.NodeDiagnosis
 		p.Hint = "Add a machine to the cluster. 'cube node invite' prints the command to run on that machine."
 	case missing <= 0:
 		p.Summary = "Waiting to apply changes to instances"
-	case nearest != nil && !reason.Has(e.Note, reason.BoundToBackup):
-		// With BoundToBackup, the note says what to do, and another node would not help.
+	case nearest != nil && !reason.Has(e.Note, reason.BoundToBackup, reason.BoundToDead):
+		// With those, the note says what to do, and another node would not help.
 		p.Hint = whatWouldFit(nearest)
 	}
 	if p.Severity == api.SeverityWarning {

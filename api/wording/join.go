@@ -2,8 +2,12 @@ package wording
 
 import (
 	"fmt"
+	"maps"
+	"slices"
+	"time"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 // UnreachableServerFix says what to do about a server to which the others can't connect.
@@ -44,6 +48,23 @@ func CopiedMachineProblem(role api.Role, name, address string) api.Problem {
 		p.Object = api.ProblemServer
 	}
 	return p
+}
+
+// WithNewerBackups adds to a CopiedMachineProblem that some volumes have newer backups. It doesn't name them, because
+// every reader sees the problem.
+func WithNewerBackups(p api.Problem, node string) api.Problem {
+	p.Reason += " The backups of its volumes are newer than its disk."
+	p.Hint = fmt.Sprintf("If the original is gone for good, switch the copy off and run '%s', which restores them. For the older data instead, run 'cube agent take-over -machine-is-off' on the copy. To keep both machines, start the copy's agent once with -new-identity.", api.RecoverCommand(node))
+	return p
+}
+
+// NewerBackups says how far the backups of a copy's volumes reach.
+func NewerBackups(volumes map[string]time.Time) string {
+	var parts []string
+	for _, name := range slices.Sorted(maps.Keys(volumes)) {
+		parts = append(parts, name+" up to "+formatMoment(volumes[name]))
+	}
+	return "The backups are newer than its disk: " + brief.List(parts, 5)
 }
 
 // CopiedMachine is what a copy says about itself. flags are those that select its agent, with a leading space.

@@ -274,8 +274,10 @@ func LossError(losses []api.Loss) *api.Error {
 	if slices.ContainsFunc(losses, comesFromSettings) {
 		message += ".\nThe file replaces all settings. To change only some, start from the output of 'cube settings show'"
 	}
-	return &api.Error{Code: api.CodeDataLoss, Losses: losses, Message: message + ".\nNothing was changed" + accept}
+	return &api.Error{Code: api.CodeDataLoss, Losses: losses, Message: message + nothingChanged + accept}
 }
+
+const nothingChanged = ".\nNothing was changed"
 
 func comesFromSettings(l api.Loss) bool { return l.Kind == api.LossStore || l.Kind == api.LossSetting }
 

@@ -15,7 +15,7 @@ var oneOffTexts = map[reason.Kind]string{
 	reason.ReleaseSucceeded:   "release step of {1} succeeded",
 	reason.ReleaseFailed:      "the release step of {1} failed",
 	reason.ReleaseEarlier:     "waiting for another release step to end (job {1})",
-	reason.ReleaseUnreachable: "release step {1} may still be running on node {2}, which is down. If the machine is gone for good, run 'cube node remove {2}'",
+	reason.ReleaseUnreachable: "release step {1} may still be running on node {2}, which is down. If the machine is gone for good, run 'cube node recover {2}'",
 	reason.ReleaseReadOnly:    "volume {1} is read-only for the release step, because the instance writes to it. To stop the instance and write instead, add volumes = [\"{1}\"] to the release block",
 	reason.ReleaseWillRun:     "The release step runs first",
 	reason.LaunchWillWait:     "this version only runs after the release step of {1}, which has the same code",

@@ -57,9 +57,10 @@ var schedulerTexts = map[reason.Kind]string{
 	reason.ClusterHeld:     "the cluster is on hold after a restore: run 'cube operator resume'",
 	reason.NotReported:     "no report since the restore",
 	reason.AwaitOrphan:     "waiting for an instance from before the restore to stop on {1}",
-	reason.LostOrphan:      "an instance from before the restore may still write on {1}. If that node is gone for good, run 'cube node recover {2}'",
+	reason.LostOrphan:      "an instance from before the restore may still write on {1}. If the machine is gone for good, run 'cube node recover {2}'",
 	reason.BoundMoving:     "{1} will start once volume {2} has been moved",
 	reason.VolumeMovesTo:   "volume {1} is moving to {2}",
+	reason.VolumeStays:     "it must stay with volume {1}: {2}",
 	reason.VolumeCancelled: "cancelled by {1}",
 	reason.VolumeRestored:  "a snapshot was restored",
 	reason.VolumeNodeLost:  "node {1} is down",
@@ -80,10 +81,9 @@ var schedulerTexts = map[reason.Kind]string{
 	reason.OrderShared:     "the task writes to shared directory {1}",
 	reason.WriteLocked:     "an instance on {2} may still write to shared directory {1}",
 	reason.OtherWriter:     `job {2} has to stop writing to {1} first. If two writers do no harm, set access = "multi-writer"`,
-	reason.LostWriter:      `only one instance may write to {1}. Bring {2} back, or switch it off and run 'cube node recover {3}'. If two writers do no harm, set access = "multi-writer"`,
+	reason.LostWriter:      `only one instance may write to {1}. It may still run on {2}. If the machine is gone for good, run 'cube node recover {3}'. If two writers do no harm, set access = "multi-writer"`,
 
 	reason.VolumeOnOldNode: "the data for volume {1} is on the old {2} ({3}, {4})",
-	reason.BoundToOldNode:  "{1} is waiting for its data, which is in volume {2} on the old {3} ({4}, {5}). If the data is permanently lost, run 'cube volume release -node {4} {2}'",
 
 	reason.NoDevices:    "none",
 	reason.WholeDevices: "{1}",
@@ -202,6 +202,9 @@ var schedulerTexts = map[reason.Kind]string{
 
 var schedulerPhrases = map[reason.Kind]func(a arguments) string{
 	reason.BoundToBackup: boundToBackup,
+	reason.BoundToDead: func(a arguments) string {
+		return a.text(1) + " is waiting for its data, " + dataPlace(a) + ". " + LostMachineAdvice(a.text(4))
+	},
 	reason.QuotaCPU: func(a arguments) string {
 		cores := func(i int) string { return api.FormatCPU(int64(a.number(i))) }
 		return cores(1) + " of " + cores(2) + " cores in use, " + cores(3) + " requested"

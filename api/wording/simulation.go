@@ -56,6 +56,8 @@ func asSimulatedLoss(e *api.Explanation) *api.Explanation {
 		switch {
 		case p.Is(reason.BoundToLost), p.Is(reason.BoundToBackup):
 			text = "{1} would wait for its data, which is in volume {2} on {3}"
+		case p.Is(reason.BoundToDead):
+			text = "{1} would wait for its data, " + dataPlace(p.Args)
 		case p.Is(reason.BoundToHost):
 			text = "{1} would wait for {3}, where it has written to {2}"
 		default:

@@ -25,6 +25,13 @@ func VolumeBackupProblem(d *api.VolumeData, now time.Time) (_ api.Problem, ok bo
 		p.Summary = "Database has started over"
 		p.Reason = "PostgreSQL in " + what + " is not the database that was backed up, and gets no backups until you decide"
 		p.Hint = StartedOverAdvice(d)
+	case api.BackupRolledBack:
+		p.Summary = "Volume has older data than its backup"
+		p.Reason = fmt.Sprintf("The disk with %s has gone back in time, as from a snapshot. %s has its data up to %s. Those backups are kept, and no new ones are made, until you decide.", what, store.To, formatMoment(store.Newer))
+		p.Hint = RolledBackAdvice(d)
+		if d.LostNode == "" {
+			return p, true
+		}
 	case api.BackupDamaged:
 		p.Summary = "Backup is damaged"
 		p.Reason = fmt.Sprintf("The backups of %s can't be read back from %s: %s", what, store.To, store.Damage)
@@ -52,7 +59,9 @@ func VolumeBackupProblem(d *api.VolumeData, now time.Time) (_ api.Problem, ok bo
 		return p, true
 	}
 	p.Reason += ". The last good backup is from " + good.LastGood.UTC().Format("2006-01-02 15:04 MST") + logEnd(d)
-	if d.Lost {
+	if d.LostNode != "" {
+		p.Hint = LostMachineAdvice(d.LostNode) + "."
+	} else if d.Lost {
 		p.Hint = "If the data is permanently lost, run '" + d.RestoreCommand() + "'."
 	}
 	return p, true
@@ -82,6 +91,11 @@ func NoStoreProblem(b *api.VolumeBinding) api.Problem {
 // StartedOverAdvice names the ways out of api.BackupStartedOver.
 func StartedOverAdvice(d *api.VolumeData) string {
 	return fmt.Sprintf("If its image or PGDATA has changed, change that back. If its files are gone, run 'cube volume restore %[1]s latest'. To keep the new database and let the old one's backups expire, run 'cube volume backup now -accept-loss %[2]s %[1]s'.", d.Arguments(), d.Volume)
+}
+
+// RolledBackAdvice names the ways out of api.BackupRolledBack.
+func RolledBackAdvice(d *api.VolumeData) string {
+	return fmt.Sprintf("To go on with the backup, without what was written since the rollback, run 'cube volume restore %[1]s latest'. To keep the volume as it is and let the newer backups expire, run 'cube volume backup now -accept-loss %[2]s %[1]s'.", d.Arguments(), d.Volume)
 }
 
 // logEnd ends a sentence about the last good backup.
@@ -134,23 +148,31 @@ func durationRoundedUp(d time.Duration) string {
 	return brief.Duration(roundUp(time.Second))
 }
 
+// dataPlace says where the data of reason.BoundToDead is.
+func dataPlace(a arguments) string {
+	if strings.HasPrefix(a.text(2), "/") {
+		return fill("which is in {2} on {3}", a)
+	}
+	return fill("which is in volume {2} on {3}", a)
+}
+
 // boundToBackup formats reason.BoundToBackup.
 func boundToBackup(a arguments) string {
-	d := api.VolumeData{Instance: a.text(1), Volume: a.text(2), Several: a.text(5) == "true"}
+	d := api.VolumeData{Instance: a.text(1), Volume: a.text(2), Several: a.text(4) == "true"}
 	text := "{1} is waiting for its data, which is in volume {2} on {3}. If the data is permanently lost, "
-	release := fill("'cube volume release -node {4} {2}'", a)
-	if a.text(6) == "true" {
+	release := fill("'cube volume release -node {3} {2}'", a)
+	if a.text(5) == "true" {
 		return fill(text, a) + "save its dump with 'cube volume backup get " + d.Arguments() + " latest', run " +
 			release + " and load the dump"
 	}
-	return fill(text, a) + "run 'cube volume restore -to <node> " + d.Arguments() + " latest'. To start without it, run " + release
+	return fill(text, a) + "run 'cube volume restore " + d.Arguments() + " latest'. To start without it, run " + release
 }
 
 // EmptiedProblem describes a volume that has api.CopyRecord.Emptied. If it has files, it is another directory.
 func EmptiedProblem(d *api.VolumeData, empty bool) api.Problem {
 	hint := "If its disk isn't mounted, mount it. "
 	if restore := d.RestoreCommand(); restore != "" {
-		hint += "To get the data back, run '" + strings.Replace(restore, "<node>", d.NodeName, 1) + "'. "
+		hint += "To get the data back, run '" + restore + "'. "
 	} else {
 		hint += otherBackups(d)
 	}
@@ -211,24 +233,15 @@ func UnreachableDataProblem(d *api.VolumeData) api.Problem {
 		Object: api.ProblemVolume, Name: d.Volume, Severity: api.SeverityError,
 		Summary: "Data of job " + d.Job + " is unreachable",
 		Reason: fmt.Sprintf("%s has its data in volume %s on %s, which Cube can't reach.", d.Instance, d.Volume,
-			d.NodeName)}
+			d.NodeName),
+		Hint: LostMachineAdvice(d.LostNode) + "."}
 	if good := api.LastGoodBackup(d.Backups); good != nil {
 		p.Reason += " The last good backup is from " + formatMoment(good.LastGood) + logEnd(d) +
 			" The machine may still be taking writes."
-		p.Hint = fmt.Sprintf("If the machine is lost, run 'cube node recover %.8s'. For this volume alone, run '%s'.",
-			d.NodeID, d.RestoreCommand())
-		if good.Dump {
-			p.Hint = "If the machine is lost, run '" + d.RestoreCommand() + "'."
-		}
 		return p
 	}
 	p.Reason += " The volume has no good backup."
-	start := "start empty"
-	if d.Seed != "" {
-		start = "start over from the project's " + d.Seed
-	}
-	p.Hint = otherBackups(d) + fmt.Sprintf("If the machine is lost, %s with 'cube volume release -node %.8s %s'.",
-		start, d.NodeID, d.Volume)
+	p.Hint = otherBackups(d) + p.Hint
 	return p
 }
 
@@ -250,11 +263,11 @@ func DrainedDataProblem(b *api.VolumeBinding, n *api.Node) api.Problem {
 		Hint:    fmt.Sprintf("To start it there again, run 'cube node %s %s'. To move it, run 'cube volume move -from %[2]s -to <node> %s'.", undoDrain(n), n.Name, b.Volume)}
 }
 
-// UnreachableWriterProblem describes the lock of a node that is down or removed.
-func UnreachableWriterProblem(l *api.WriteLock) api.Problem {
+// UnreachableWriterProblem describes the lock of a node that is down or removed. node is what selects it.
+func UnreachableWriterProblem(l *api.WriteLock, node string) api.Problem {
 	return api.Problem{Kind: api.KindDataUnreachable, Job: l.Job, NodeID: l.NodeID,
 		Object: api.ProblemVolume, Name: l.Directory, Severity: api.SeverityError,
 		Summary: "Job " + l.Job + " waits for its last writer",
 		Reason:  fmt.Sprintf("An instance on %s may still write to shared directory %s.", l.NodeName, l.Directory),
-		Hint:    fmt.Sprintf("Bring that machine back, or switch it off and run 'cube node recover %.8s'.", l.NodeID)}
+		Hint:    LostMachineAdvice(node) + "."}
 }

@@ -39,8 +39,8 @@ func TestVolumeDataAtRisk(t *testing.T) {
 }
 
 func TestLostVolumeAdviceNamesTheBackupFirst(t *testing.T) {
-	for dump, want := range map[string]string{"false": "restore -to <node>", "true": "backup get"} {
-		text := Reason(reason.BoundToBackup.New("db[1]", "data", "n1", "n1", "true", dump))
+	for dump, want := range map[string]string{"false": "restore", "true": "backup get"} {
+		text := Reason(reason.BoundToBackup.New("db[1]", "data", "n1", "true", dump))
 		first, _, _ := strings.Cut(text, "cube volume release")
 		if !strings.Contains(first, "'cube volume "+want+` -instance "db[1]" data latest'`) {
 			t.Errorf("got %q", text)
@@ -49,10 +49,10 @@ func TestLostVolumeAdviceNamesTheBackupFirst(t *testing.T) {
 }
 
 func TestUnreachableDataNamesItsBackup(t *testing.T) {
-	p := UnreachableDataProblem(&api.VolumeData{Volume: "data_db",
+	p := UnreachableDataProblem(&api.VolumeData{Volume: "data_db", LostNode: "n1",
 		Backups: []api.VolumeBackupStatus{{LastGood: time.Date(2026, 3, 1, 6, 0, 0, 0, time.UTC)}}})
 	if !strings.Contains(p.Reason, "2026-03-01 06:00") ||
-		!strings.Contains(p.Hint, "restore -to <node> data_db latest") {
+		!strings.Contains(p.Hint, "cube node recover n1") {
 		t.Errorf("got %+v", p)
 	}
 }

@@ -67,10 +67,10 @@ type Writers struct {
 	Limit     time.Duration
 }
 
-// volumePause keeps the writers of a volume still. While it lasts, the runner starts none of them and probes none.
+// volumePause keeps the writers of some volumes still. While it lasts, the runner starts none of them and probes none.
 type volumePause struct {
 	Writers
-	volume   string
+	volumes  []string
 	drivers  map[string]driver.Pauser
 	abort    context.CancelCauseFunc
 	resumed  chan struct{}
@@ -90,12 +90,12 @@ func (p *volumePause) Wait(ctx context.Context) {
 	signal.Wait(ctx, p.resumed, time.Now().Add(p.Limit+resumeRetry))
 }
 
-// PauseWriters pauses everything on the node that can write to a volume, until resume is called or ctx is done. If the
-// limit passes or a writer has to stop, it calls abort, which must cancel ctx. resume waits for the writers, and
+// PauseWriters pauses everything on the node that can write to the volumes, until resume is called or ctx is done. If
+// the limit passes or a writer has to stop, it calls abort, which must cancel ctx. resume waits for the writers, and
 // returns an error unless they were paused all the time.
-func (m *Manager) PauseWriters(ctx context.Context, abort context.CancelCauseFunc, volume string,
+func (m *Manager) PauseWriters(ctx context.Context, abort context.CancelCauseFunc, volumes []string,
 	limit time.Duration) (resume func() error, err error) {
-	p := &volumePause{Writers: Writers{Owner: m.cfg.Drivers.Owner(), Limit: limit}, volume: volume, abort: abort,
+	p := &volumePause{Writers: Writers{Owner: m.cfg.Drivers.Owner(), Limit: limit}, volumes: volumes, abort: abort,
 		resumed: make(chan struct{})}
 	paused, release := make(chan struct{}), make(chan struct{})
 	deadline := time.Now().Add(settleTimeout)
@@ -137,7 +137,7 @@ func (m *Manager) findWriters(r *runner.Loop, p *volumePause) error {
 	p.drivers = map[string]driver.Pauser{}
 	unsettled := errors.New("failed to pause the volume's writers: one of them is still starting or stopping")
 	for a := range r.Allocations() {
-		if !r.WritesTo(a, p.volume) {
+		if !p.concerns(r, a) {
 			continue
 		}
 		var handles []driver.Handle
@@ -198,7 +198,7 @@ func (m *Manager) runPause(ctx, running context.Context, p *volumePause,
 		if err == nil {
 			return
 		}
-		m.cfg.Log.Error("failed to resume instances after a backup, retrying", "volume", p.volume, "error", err)
+		m.cfg.Log.Error("failed to resume instances after a backup, retrying", "volumes", p.volumes, "error", err)
 		if !signal.Pause(running, resumeRetry) {
 			return
 		}
@@ -242,8 +242,12 @@ func (m *Manager) pauseOf(r *runner.Loop, a *instance.Allocation) runner.Hold {
 	return nil
 }
 
+func (p *volumePause) concerns(r *runner.Loop, a *instance.Allocation) bool {
+	return slices.ContainsFunc(p.volumes, func(volume string) bool { return r.WritesTo(a, volume) })
+}
+
 func (p *volumePause) holds(r *runner.Loop, a *instance.Allocation) bool {
-	return r.WritesTo(a, p.volume) ||
+	return p.concerns(r, a) ||
 		slices.ContainsFunc(p.Instances[a.Driver()], func(h driver.Handle) bool { return h.Key.Allocation == a.ID() })
 }
 

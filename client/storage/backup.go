@@ -23,6 +23,9 @@ func (s *Service) BackUpVolume(ctx context.Context, o rpc.BackupOrder, repositor
 	progress func(api.VolumeBackupProgress)) (*rpc.BackupResult, error) {
 	s.transfers.Add(1)
 	defer s.transfers.Add(-1)
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	pause := s.pauses.Join(ctx, abort, o, s.cfg.HoldWriters, progress)
 	// Run one backup of a volume at a time, or each would mistake the other for a writer. The leader limits the total.
 	if err := s.backups.Wait(ctx, o.Volume, share.Each(1)); err != nil {
 		return nil, err
@@ -37,16 +40,14 @@ func (s *Service) BackUpVolume(ctx context.Context, o rpc.BackupOrder, repositor
 	if err := s.cfg.Volumes.BeginBackup(*v); err != nil {
 		return nil, err
 	}
-	b := volume.Backup{Order: o, Repository: s.repository(repository, o.Password),
-		Progress: progress, Spool: s.cfg.Volumes.SpoolPath(o.Volume)}
+	count := s.cfg.Volumes.CountBackup(v.Name)
+	s.registerVolumes()
+	b := volume.Backup{Order: o, Count: count, Repository: s.repository(repository, o.Password),
+		Progress: pause.Progress, Spool: s.cfg.Volumes.SpoolPath(o.Volume)}
 	if len(o.Policy.Command) > 0 {
 		return s.backUpDump(ctx, b)
 	}
-	ctx, abort := context.WithCancelCause(ctx)
-	defer abort(nil)
-	return b.Files(ctx, v.Path, func() (func() error, error) {
-		return s.cfg.HoldWriters(ctx, abort, o.Volume, o.Policy.MaxPause)
-	})
+	return b.Files(ctx, v.Path, pause)
 }
 
 func (s *Service) repository(h http.Handler, password string) restic.Repository {

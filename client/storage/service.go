@@ -3,10 +3,8 @@
 package storage
 
 import (
-	"context"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -30,10 +28,8 @@ type Config struct {
 	Restic     restic.Twin
 
 	// Register sends the node's description to the servers if it has changed.
-	Register func(*api.Node)
-	// HoldWriters keeps a volume's writers still until resume, for at most limit. If it can't go on, it calls abort.
-	HoldWriters func(ctx context.Context, abort context.CancelCauseFunc, volume string,
-		limit time.Duration) (resume func() error, err error)
+	Register    func(*api.Node)
+	HoldWriters volume.HoldFunc
 	// Redactor returns a function that removes an allocation's secrets from its output.
 	Redactor func(*runner.Loop, api.ID) func(string) string
 }
@@ -41,7 +37,8 @@ type Config struct {
 // Service carries out the servers' orders for volumes. It is safe for concurrent use.
 type Service struct {
 	cfg       Config
-	backups   share.Pool     // by volume
+	backups   share.Pool // by volume
+	pauses    volume.Pauses
 	transfers atomic.Int32   // data transfers in either direction
 	running   sync.WaitGroup // tracks the goroutines of outgoing transfers and of the sweep
 
@@ -63,5 +60,8 @@ func (s *Service) Feature() *runner.Feature {
 // Active reports whether any transfer is in progress.
 func (s *Service) Active() bool { return s.transfers.Load() > 0 }
 
-// Wait blocks until all outgoing transfers have ended.
-func (s *Service) Wait() { s.running.Wait() }
+// Wait blocks until all outgoing transfers have ended. It ends the pauses that are left.
+func (s *Service) Wait() {
+	s.running.Wait()
+	s.pauses.Close()
+}

@@ -18,18 +18,15 @@ var errEmpty = errors.New("the volume is empty: check that its disk is mounted, 
 // Backup carries out an order to back up a volume.
 type Backup struct {
 	Order      rpc.BackupOrder
+	Count      uint64 // see Store.CountBackup
 	Repository restic.Repository
 	Progress   func(api.VolumeBackupProgress)
 	Spool      string // the name of a temporary file for the changes that wait for their upload
 }
 
-// PauseFunc pauses a volume's writers until resume is called, or the context of the backup is done. resume returns an
-// error unless they were paused all the time.
-type PauseFunc func() (resume func() error, err error)
-
 // Files backs up the files in dir while they are in use. Unless the policy forbids it, it then pauses the writers and
 // copies what has changed. The pause never waits for the store. The caller must cancel ctx afterward.
-func (b Backup) Files(ctx context.Context, dir string, pause PauseFunc) (*rpc.BackupResult, error) {
+func (b Backup) Files(ctx context.Context, dir string, pause *Pause) (*rpc.BackupResult, error) {
 	dir = resolve(dir)
 	if isEmpty(dir) {
 		return nil, errEmpty
@@ -43,28 +40,22 @@ func (b Backup) Files(ctx context.Context, dir string, pause PauseFunc) (*rpc.Ba
 		summary, err = b.Repository.BackUp(ctx, dir, f.runPasses)
 		return err
 	})
-	return finishResult(&f.result, summary, err)
+	return b.finishResult(&f.result, summary, err)
 }
 
 // fileBackup is a call to Files.
 type fileBackup struct {
 	Backup
 	dir    string
-	pause  PauseFunc
+	pause  *Pause
 	spool  *spool
 	result rpc.BackupResult
 }
 
 func (f *fileBackup) runPasses(ctx context.Context, run *restic.Backup) error {
 	summary, err := f.livePass(ctx, run, f.Order.Parent, f.Order.ParentFlushed, f.Order.ParentFinished)
-	if err == nil && !f.Order.Policy.NoPause {
-		// Much may have changed during the upload. A second pass catches up at the disk's speed, which leaves little
-		// for the pause. It also brings the directories that the last pass needs into restic's cache.
-		f.spool.holdsPacks.Store(true)
-		summary, err = f.livePass(ctx, run, summary.Snapshot, f.result.Flushed, time.Now())
-		if err == nil {
-			summary, err = f.pausedPass(ctx, run, summary.Snapshot)
-		}
+	if err == nil && summary.Files > 0 && !f.Order.Policy.NoPause {
+		summary, err = f.catchUp(ctx, run, summary.Snapshot)
 	}
 	if err != nil || summary.Files == 0 {
 		return cmp.Or(err, errEmpty)
@@ -75,6 +66,24 @@ func (f *fileBackup) runPasses(ctx context.Context, run *restic.Backup) error {
 	}
 	f.Progress(api.VolumeBackupProgress{Stage: api.BackupUploading})
 	return f.spool.upload(ctx)
+}
+
+// catchUp copies what has changed since the first pass, the last of it in a pause.
+func (f *fileBackup) catchUp(ctx context.Context, run *restic.Backup, parent string) (restic.Summary, error) {
+	if err := f.pause.reach(stepUploaded); err != nil {
+		return restic.Summary{}, err
+	}
+	// Much may have changed during the upload. A second pass catches up at the disk's speed, which leaves little for
+	// the pause. It also brings the directories that the last pass needs into restic's cache.
+	f.spool.holdsPacks.Store(true)
+	summary, err := f.livePass(ctx, run, parent, f.result.Flushed, time.Now())
+	if err != nil {
+		return restic.Summary{}, err
+	}
+	if err := f.pause.reach(stepCaughtUp); err != nil {
+		return restic.Summary{}, err
+	}
+	return f.pausedPass(ctx, run, summary.Snapshot)
 }
 
 // livePass copies the files while they change. The times are those of the parent snapshot.
@@ -94,7 +103,6 @@ func (f *fileBackup) livePass(ctx context.Context, run *restic.Backup, parent st
 }
 
 func (f *fileBackup) pausedPass(ctx context.Context, run *restic.Backup, parent string) (restic.Summary, error) {
-	var resume func() error
 	var start, still time.Time
 	p := f.pass(api.BackupPaused)
 	if touchChanged(ctx, f.dir, f.result.Flushed, time.Now()) == nil {
@@ -103,7 +111,7 @@ func (f *fileBackup) pausedPass(ctx context.Context, run *restic.Backup, parent 
 	p.Progress(0, 0)
 	p.Before = func() (err error) {
 		f.spool.offline.Store(true)
-		resume, err = f.pause()
+		f.result.Moment, err = f.pause.begin()
 		start = time.Now()
 		if err == nil && stampingOf(f.dir) == stampsOnFlush {
 			err = dirtree.Flush(f.dir)
@@ -113,7 +121,7 @@ func (f *fileBackup) pausedPass(ctx context.Context, run *restic.Backup, parent 
 	}
 	p.After = func() error {
 		changed := checkUnchanged(ctx, f.dir, still)
-		err := resume()
+		err := f.pause.end()
 		f.result.Paused = time.Since(start)
 		f.spool.offline.Store(false)
 		return cmp.Or(err, changed)
@@ -128,11 +136,12 @@ func (b Backup) pass(stage api.VolumeBackupStage) restic.Pass {
 	}}
 }
 
-func finishResult(r *rpc.BackupResult, s restic.Summary, err error) (*rpc.BackupResult, error) {
+func (b Backup) finishResult(r *rpc.BackupResult, s restic.Summary, err error) (*rpc.BackupResult, error) {
 	if err != nil {
 		return nil, err
 	}
 	r.Snapshot = s.Snapshot
+	r.Count = b.Count
 	r.Files, r.Size = s.Files, s.Size
 	r.Finished = time.Now()
 	return r, nil

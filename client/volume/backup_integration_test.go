@@ -4,6 +4,7 @@ package volume
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"net/http"
@@ -13,6 +14,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -50,11 +52,14 @@ func TestBackupWithRestic(t *testing.T) {
 		b.Repository.Handler.ServeHTTP(w, r)
 	})
 	noError(t, os.Mkdir(filepath.Join(s.data, lostAndFound), 0))
-	first, err := busy.Files(ctx, s.data, func() (func() error, error) {
+	hold := func(context.Context, context.CancelCauseFunc, []string, time.Duration) (func() error, error) {
 		copy(mapped, "two")
 		paused.Store(true)
 		return func() error { paused.Store(false); copy(mapped, "end"); return nil }, nil
-	})
+	}
+	backingUp, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	first, err := busy.Files(backingUp, s.data, new(Pauses).Join(backingUp, abort, busy.Order, hold, busy.Progress))
 	noError(t, err)
 	wantFile := func(snapshot, name, want string) {
 		t.Helper()

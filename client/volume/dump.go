@@ -27,7 +27,7 @@ func (b Backup) Dump(ctx context.Context, redact func(string) string, run DumpFu
 	summary, err := b.Repository.BackUpStream(ctx, func(ctx context.Context, w io.Writer) error {
 		return dump(ctx, w, redact, run)
 	}, b.pass(api.BackupCopying).Progress)
-	return finishResult(&rpc.BackupResult{}, summary, err)
+	return b.finishResult(&rpc.BackupResult{}, summary, err)
 }
 
 func dump(ctx context.Context, w io.Writer, redact func(string) string, run DumpFunc) error {

@@ -45,7 +45,7 @@ func (s *Store) noteFiles(name, dir string, hasFiles bool) {
 	if !s.swapped(r, dir) {
 		r.Emptied = r.Emptied && r.Filled && !hasFiles
 		if hasFiles {
-			r.Filled = true
+			r.Filled = r.Filled || holdsFile(dir)
 			r.Directory = identify(dir)
 			r.Store = identify(s.dir)
 		}

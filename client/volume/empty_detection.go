@@ -1,13 +1,18 @@
 package volume
 
 import (
+	"context"
 	"errors"
 	"io"
+	"io/fs"
 	"os"
 	"slices"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"cube/api"
+	"cube/internal/lib/dirtree"
 )
 
 // emptyDelay is how long to wait before reporting that a volume has become empty. Some volumes, such as spool
@@ -53,4 +58,17 @@ func isEmpty(dir string) bool {
 		return errors.Is(err, io.EOF)
 	}
 	return !slices.ContainsFunc(names, isData)
+}
+
+// holdsFile reports whether there is more than directories in dir, such as the mount point of another volume. If it
+// can't tell in a moment, it returns true.
+func holdsFile(dir string) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	return dirtree.Walk(ctx, resolve(dir), func(parent int, name string, stat *unix.Stat_t) error {
+		if stat.Mode&unix.S_IFMT != unix.S_IFDIR {
+			return fs.ErrExist
+		}
+		return unix.Faccessat(parent, name, unix.R_OK|unix.X_OK, 0)
+	}) != nil
 }

@@ -29,7 +29,7 @@ func (s *Store) checkCanReceive(c model.VolumeChange) error {
 	name := c.Name
 	if s.isConfigured(name) {
 		return api.Errorf(api.CodeConflict,
-			"volume %s is defined in the node's configuration and must be removed there first",
+			"volume %s is defined in the node's configuration: choose another node, or remove it there first",
 			name)
 	}
 	files, err := os.ReadDir(s.path(name))

@@ -206,3 +206,14 @@ func lastWrite(dir string) (last time.Time) {
 	}
 	return last
 }
+
+// CountBackup raises api.CopyRecord.Backups, and returns it. It only counts what is on disk, or a power cut would look
+// like a rollback.
+func (s *Store) CountBackup(name string) uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r := s.record(name)
+	r.Backups++
+	_ = s.write(name, r) // A full disk must not stop the backup.
+	return s.record(name).Backups
+}

@@ -34,7 +34,7 @@ type Meta struct {
 	// Recover makes the stopped server in dataDir the sole voter in its cluster. It returns a human-readable summary.
 	Recover func(dataDir string) (string, error)
 	// TakeOver lets the copy of a machine in dataDir replace its original. It returns a human-readable summary.
-	TakeOver func(ctx context.Context, dataDir string) (string, error)
+	TakeOver func(ctx context.Context, dataDir string, consent api.Consent) (string, error)
 	// ReadBackup reads a volume's backup without a cluster. It is nil except on Linux.
 	ReadBackup func(ctx context.Context, in api.GivenStores, key *seal.Key, volume string,
 		of rest.BackupDownload, w io.Writer) (*api.VolumeBackup, error)

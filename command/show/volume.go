@@ -194,6 +194,10 @@ func VolumeMoveText(m *api.VolumeMove) string {
 	switch {
 	case m.Stage == api.MoveStopping:
 		return "waiting for instances to stop using the volume"
+	case m.Stage == api.MoveChecking && m.Backup == nil:
+		return "waiting for the restore that it goes along with"
+	case m.Stage == api.MoveCopying && m.Received:
+		return "copied, waiting for the volumes that it goes along with"
 	case m.Stage == api.MoveSwitched && m.Backup != nil:
 		return "copied, waiting for " + m.ToName + " to put the files in place"
 	case m.Stage == api.MoveSwitched:

@@ -80,6 +80,7 @@ type Seen struct {
 func (e Seen) apply(r *row) {
 	c := e.Node.copy(e.Record.ID, api.CopyCurrent)
 	c.Replaces, c.Chosen = e.Record.Replaces, e.Record.Chosen
+	c.Unfilled = !e.Record.Filled
 	if e.Record.Emptied || e.Record.MarkedReplaced {
 		c.State = api.CopyMissing
 	}

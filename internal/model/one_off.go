@@ -17,7 +17,7 @@ type OneOffRun struct {
 	// stopping, or whose node is down.
 	Active     bool
 	Allocation api.ID // 0 if it has not been placed
-	DownNode   string // name of its node, if that node is down
+	DownNode   string // what selects its node, if that is down; see api.VolumeData.LostNode
 }
 
 // Task returns the name of the task that is run.

@@ -105,3 +105,9 @@ type VolumeDone struct {
 
 	Seed SeedAnswer `json:",omitzero"`
 }
+
+// TaskOfJob is a task with its job.
+type TaskOfJob struct {
+	Job  *api.Job
+	Task *api.Task
+}

@@ -595,5 +595,8 @@ func (w *World) VolumeData(node, volume string) api.VolumeData {
 	return api.VolumeData{NodeID: node, Volume: volume}
 }
 
+// LostNode implements scheduler.State. The nodes of a World are known by their names.
+func (w *World) LostNode(string) string { return "" }
+
 // HoldOn implements scheduler.State. A World is never restored.
 func (w *World) HoldOn(string) api.Reason { return "" }

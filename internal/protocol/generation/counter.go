@@ -7,6 +7,7 @@
 package generation
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -29,6 +30,7 @@ const (
 	counterFile = "generation.json"
 	// takeOverFile is empty, so that an agent can read it whichever user has made it.
 	takeOverFile = "take-over"
+	newerFile    = "newer-backups.json"
 	// UnconfirmedFile exists while an agent waits for a server to confirm its new address.
 	UnconfirmedFile = "unconfirmed"
 
@@ -59,8 +61,9 @@ func KeyOf(p identity.Peer) string { return identity.ServerID(p.PublicKey) }
 type Saved struct {
 	Key string
 	Record
-	Hardware string  `json:",omitempty"` // see Machine
-	Original *Record `json:",omitempty"` // set on a copy, until a person decides
+	DiskTime time.Time `json:",omitzero"`  // when the generation began; a snapshot of the disk is about as old
+	Hardware string    `json:",omitempty"` // see Machine
+	Original *Record   `json:",omitempty"` // set on a copy, until a person decides
 }
 
 // Load reads a directory's file. A missing or damaged one is empty, and the servers' next answer repairs it.
@@ -70,6 +73,15 @@ func Load(dir string) (s Saved) {
 		return Saved{}
 	}
 	return s
+}
+
+// LoadNewer returns what a server has last told the copy in a directory, or nil if none has answered.
+func LoadNewer(dir string) (newer *NewerBackups) {
+	data, _ := os.ReadFile(filepath.Join(dir, newerFile))
+	if json.Unmarshal(data, &newer) != nil {
+		return nil
+	}
+	return newer
 }
 
 // RequestTakeOver leaves a person's decision for the agent that uses the directory. See Counter.TakeOver.
@@ -92,8 +104,9 @@ type Counter struct {
 	saved     Saved
 	heard     bool // a server has recorded the saved generation
 	everHeard bool
-	floor     uint64  // the highest generation that a server has for this address
-	original  *Record // from a server's refusal
+	floor     uint64        // the highest generation that a server has for this address
+	original  *Record       // from a server's refusal
+	newer     *NewerBackups // likewise, until it is saved
 }
 
 // Open returns the counter of the member with that key, which now runs on the given machine. It writes nothing.
@@ -118,6 +131,14 @@ func (c *Counter) Claim() Record {
 	return Record{Address: c.machine.Address, Generation: c.saved.Generation}
 }
 
+// Query returns the question whether the member is a copy.
+func (c *Counter) Query(waiting bool) Query {
+	claim := c.Claim()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return Query{Claim: claim, DiskTime: c.saved.DiskTime, Waiting: waiting}
+}
+
 // Note records a server's answer to a claim. The next Save or Advance writes the result to disk.
 func (c *Counter) Note(a Answer) {
 	c.mu.Lock()
@@ -125,6 +146,7 @@ func (c *Counter) Note(a Answer) {
 	switch a.Status {
 	case Copy:
 		c.original = &a.Known
+		c.newer = cmp.Or(a.Newer, c.newer)
 		c.Due.Notify()
 	case Recorded:
 		if !c.everHeard {
@@ -159,6 +181,9 @@ func (c *Counter) OnOtherHardware() bool {
 
 // Save writes the address and the servers' refusal, unless the disk already has them.
 func (c *Counter) Save() error {
+	if err := c.saveNewer(); err != nil {
+		return err
+	}
 	original := c.Original()
 	if c.saved.Address == c.machine.Address && sameMachine(c.saved.Original, original) {
 		return nil
@@ -167,6 +192,17 @@ func (c *Counter) Save() error {
 		_ = os.Remove(filepath.Join(c.dir, takeOverFile)) // If there is one, it was about an earlier identity.
 	}
 	return c.write(c.saved.Generation, original)
+}
+
+func (c *Counter) saveNewer() error {
+	c.mu.Lock()
+	newer := c.newer
+	c.newer = nil
+	c.mu.Unlock()
+	if newer == nil {
+		return nil
+	}
+	return writeJSON(filepath.Join(c.dir, newerFile), newer, c.noSync)
 }
 
 func sameMachine(a, b *Record) bool {
@@ -218,6 +254,7 @@ func (c *Counter) TakeOver() error {
 	c.mu.Lock()
 	c.original = nil
 	c.mu.Unlock()
+	_ = os.Remove(filepath.Join(c.dir, newerFile)) // There may be none.
 	if err := os.Remove(filepath.Join(c.dir, takeOverFile)); !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
@@ -227,7 +264,10 @@ func (c *Counter) TakeOver() error {
 // write saves a generation. Claim only returns it once it is on disk.
 func (c *Counter) write(generation uint64, original *Record) error {
 	next := Saved{Key: c.saved.Key, Record: Record{Address: c.machine.Address, Generation: generation},
-		Hardware: c.machine.Hardware, Original: original}
+		DiskTime: c.saved.DiskTime, Hardware: c.machine.Hardware, Original: original}
+	if generation != c.saved.Generation {
+		next.DiskTime = time.Now().UTC()
+	}
 	path := filepath.Join(c.dir, counterFile)
 	// If the disk is full, overwrite the file in place. If the count stopped, a snapshot of the disk would look as new
 	// as the machine.

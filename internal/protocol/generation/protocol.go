@@ -41,7 +41,18 @@ type Answer struct {
 	Status Status
 	Known  Record        // what the server has on record
 	Next   time.Duration `json:",omitempty"` // how long to wait before the next check-in
+	// Newer is only set in the answer to the Query of a node's copy.
+	Newer *NewerBackups `json:",omitempty"`
 }
+
+// NewerBackups says which volumes of a node have backups that are newer than a copy's disk.
+type NewerBackups struct {
+	Node    string               // what selects it in 'cube node recover'
+	Volumes map[string]time.Time // how far the backups reach, by volume
+}
+
+// maxAnswer leaves room for all volumes of a node, in bytes.
+const maxAnswer = 256 << 10
 
 // CheckIn is the body of Method.
 type CheckIn struct {
@@ -67,8 +78,9 @@ func (c CheckIn) Send(ctx context.Context, call session.CallFunc) (answer Answer
 
 // Query comes from a machine that has started nothing yet. It has a connection of its own, and changes no record.
 type Query struct {
-	Claim   Record
-	Waiting bool `json:",omitempty"` // the sender knows that it is a copy, and waits for a person
+	Claim    Record
+	DiskTime time.Time `json:",omitzero"`  // see Saved
+	Waiting  bool      `json:",omitempty"` // the sender knows that it is a copy, and waits for a person
 }
 
 // VerifyServer checks that the peer is a server of the member's cluster. It accepts expired certificates. If all
@@ -91,7 +103,7 @@ func (q Query) Ask(ctx context.Context, raw net.Conn, c *identity.Credentials) (
 	if err := json.NewEncoder(conn).Encode(q); err != nil {
 		return answer, err
 	}
-	err = json.NewDecoder(io.LimitReader(conn, MaxClaim)).Decode(&answer)
+	err = json.NewDecoder(io.LimitReader(conn, maxAnswer)).Decode(&answer)
 	return answer, err
 }
 

@@ -14,6 +14,8 @@ type BackupOrder struct {
 	Copy     string // see api.CopyRecord.ID; the node refuses to back up another volume of the same name
 	Password string
 	Policy   api.VolumeBackupPolicy
+	// Together names the volumes that are copied in one pause, including this one. Each of them gets an order of its own.
+	Together JointBackup `json:",omitzero"`
 	// Allocation is the instance that runs Policy.Command.
 	Allocation api.ID
 	// These are the Snapshot, Flushed and Finished of the repository's latest good backup. Without them, the node
@@ -22,11 +24,19 @@ type BackupOrder struct {
 	ParentFlushed, ParentFinished time.Time
 }
 
+// JointBackup names the orders that share a pause.
+type JointBackup struct {
+	ID      string
+	Volumes []string
+}
+
 // BackupResult describes the one snapshot that a successful backup adds. A failed backup normally adds none.
 type BackupResult struct {
 	Snapshot          string // 64 hexadecimal digits
 	Files, Size       int64
+	Count             uint64 // see api.CopyRecord.Backups
 	Paused            time.Duration
+	Moment            string     // the same for the volumes that were copied in one pause; empty without a pause
 	Flushed, Finished time.Time  // by the node's clock; see BackupOrder.ParentFlushed
 	Root              VolumeRoot // zero for a dump
 }

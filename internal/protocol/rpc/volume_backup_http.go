@@ -29,6 +29,7 @@ const (
 	pathReport = "/report"
 
 	maxBackupReport = 128 << 10 // bytes, mostly for extended attributes
+	maxMoment       = 64        // bytes
 	// maxRepositoryRequests is how many requests a node may have in flight. restic makes five, and one for its lock.
 	maxRepositoryRequests = 16
 )
@@ -46,7 +47,7 @@ func (w worker) BackUpVolume(ctx context.Context, o BackupOrder, repository http
 	if err != nil {
 		return nil, err
 	}
-	if r != nil && min(r.Files, r.Size, int64(r.Paused)) >= 0 {
+	if r != nil && min(r.Files, r.Size, int64(r.Paused)) >= 0 && len(r.Moment) <= maxMoment {
 		if id, err := hex.DecodeString(r.Snapshot); err == nil && len(id) == 32 {
 			return r, nil
 		}

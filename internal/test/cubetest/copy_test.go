@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"cube/agent"
 	"cube/api"
 	"cube/internal/protocol/generation"
 	"cube/internal/test/memnet"
@@ -362,5 +363,23 @@ func TestRealMachineNeverWaits(t *testing.T) {
 		}
 		c.runsOn(a, 1)
 		c.NodesReady(len(c.Clients), time.Minute)
+	})
+}
+
+func TestTakeOverNamesANewerBackup(t *testing.T) {
+	withBackups(t, 1, func(o *operator, _ *app) {
+		m := o.machineOf("db")
+		clone := o.Snapshot(m, "10.0.4.1")
+		o.pause(90)
+		o.lose(m)
+		clone.Start()
+		o.waitsAsCopy(clone.Agent, m)
+		o.hasProblem(o.Leader(), "backups of its volumes are newer than its disk", "cube node recover "+m.Name)
+		_, err := agent.TakeOver(o.t.Context(), clone.DataDir(), api.Consent{})
+		if err == nil || !strings.Contains(err.Error(), "-accept-loss db-data_db") {
+			o.t.Fatalf("got %v", err)
+		}
+		o.pause(30)
+		o.neverRan(clone)
 	})
 }

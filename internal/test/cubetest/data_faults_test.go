@@ -118,6 +118,8 @@ func (o *operator) accidents() []action {
 			}
 		}},
 		{2, o.wipeVolume},
+		{6, o.loseMachineForGood},
+		{3, o.rollBackDisk},
 		{2, func(*app) { o.crashLeader() }},
 		{5, func(*app) { o.rebuildServers() }},
 	}

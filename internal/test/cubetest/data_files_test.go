@@ -16,11 +16,15 @@ type variety struct {
 	array    bool // they are batch jobs, whose instances run in turn
 	nested   bool // they also write to innerPath
 	onHost   bool // they begin with a host path there, and without a volume
+	paired   bool // they begin with a second volume there, which has backups if the first one does
+	migrates bool // each edit runs a release step
 }
 
 func varietyFor(seed uint64) variety {
 	return []variety{{}, {postgres: true}, {compose: true, nested: true}, {nested: true}, {array: true}, {},
-		{compose: true, postgres: true}, {nested: true, onHost: true}}[seed%8]
+		{compose: true, postgres: true}, {nested: true, onHost: true},
+		{nested: true, paired: true, migrates: true}, {compose: true, nested: true, paired: true},
+		{postgres: true, migrates: true}}[seed%11]
 }
 
 func (v variety) apply(o *operator) {
@@ -58,7 +62,9 @@ func (a *app) render(f taskFile) string {
 		when(f.destination != "", fmt.Sprintf("volume %q {\nsource = %q\ndestination = %q\n%s\n}", f.label, f.source,
 			f.destination, backup)),
 		when(f.destination != "/data", `ephemeral_disk { destination = "/data" }`),
-		when(f.inner == "volume", fmt.Sprintf(`volume "uploads" { destination = %q }`, innerPath)),
+		when(f.inner == "volume", fmt.Sprintf("volume \"uploads\" {\ndestination = %q\n%s\n}", innerPath,
+			when(a.paired, backup))),
+		when(a.migrates, a.releaseBlock(f)),
 		when(f.inner == "scratch", fmt.Sprintf(`ephemeral_disk { destination = %q }`, innerPath)),
 		when(f.inner == "host", fmt.Sprintf(`config { host_paths = ["/srv/%s:%s"] }`, a.name, innerPath)),
 		when(a.array, "parallel = 1\nconfig { run_for = \"10s\" }"),
@@ -77,6 +83,13 @@ func (a *app) render(f taskFile) string {
 	}`, f.job, f.task, f.count, a.name, a.paths, f.edit, strings.Join(blocks, "\n"), rest)
 }
 
+// releaseBlock returns a step that writes to the volume, if the task has only one of it.
+func (a *app) releaseBlock(f taskFile) string {
+	writes := f.destination == "/data" && f.count == 1 && a.paths != ""
+	return fmt.Sprintf("release {\nargs = [\"migrate\"]\nenv = { STEP = %q, PATHS = %q }\n%s\n}", f.edit,
+		when(writes, "/data"), when(writes, fmt.Sprintf("volumes = [%q]", f.label)))
+}
+
 func (a *app) renderCompose(f taskFile) string {
 	image := "app:1"
 	if f.inner == "image" {
@@ -86,7 +99,8 @@ func (a *app) renderCompose(f taskFile) string {
 		when(f.inner == "volume", "uploads:"+innerPath) + when(f.inner == "host", "/srv/"+a.name+":"+innerPath)
 	scratch := when(f.destination != "/data", "/data,") + when(f.inner == "scratch", innerPath)
 	backups := when(f.backup && f.destination != "",
-		f.destination+": {every: 1m"+when(f.continuous, ", continuous: postgres")+"}")
+		f.destination+": {every: 1m"+when(f.continuous, ", continuous: postgres")+"},") +
+		when(f.backup && a.paired && f.inner == "volume", innerPath+": {every: 1m}")
 	return fmt.Sprintf(`name: %s
 services:
   %s:

@@ -556,8 +556,7 @@ func TestMoveMeansTheDirectoryThatHasTheData(t *testing.T) {
 		o.consents = true
 		o.must(o.edit(db, func(f *taskFile) { f.inner = "volume" }))
 		o.refuses("volume move -to "+other+" db-data", "choose another node")
-		o.refuses("volume move -to n3 db-data", "runs together")
-		o.must("volume move -to n3 db-data " + o.find(func(t dataset) bool { return t.path == innerPath })[0].name)
+		o.must("volume move -to n3 db-data")
 	}, variety{compose: true, nested: true}.apply, func(o *operator) { o.hosts = []string{"n1", "n2"} })
 }
 

@@ -34,7 +34,7 @@ func TestWriterStaysWithItsHostPath(t *testing.T) {
 		}
 
 		o.lose(second)
-		o.shows("status shop", "shop[0] must run on "+second.Name)
+		o.shows("status shop", "cube node recover "+second.Name)
 		o.refuses("node recover "+second.Name, "-accept-loss /srv/shop")
 		o.must("node recover " + second.Name)
 		if home() == second {
@@ -122,45 +122,6 @@ func TestRenamedJobIsAskedAboutItsHostPath(t *testing.T) {
 		o.must("stop -purge db2")
 		o.must(rename)
 	}, variety{nested: true, onHost: true}.apply)
-}
-
-func TestAdviceIfARestoreSeparatesTheVolumesOfAService(t *testing.T) {
-	tier.Slow(t)
-	for _, compose := range []bool{true, false} {
-		withOperator(t, 1, func(o *operator) {
-			db := o.apps[0]
-			o.consents = true
-			o.must(o.edit(db, func(f *taskFile) { f.inner = "volume" }))
-			backup, first := o.withBackup(db), o.dataOf(db).machine
-			o.must("volume restore -to " + machineAfter(first) + " db-data_db " + backup)
-			advice := "volume move -from " + first + " -to " + machineAfter(first) + " uploads_db"
-			o.shows("status db", advice)
-			o.must(advice)
-			if !db.settled {
-				o.fail("db doesn't run:\n%s", o.cube("status db").out)
-			}
-		}, variety{compose: compose, nested: true}.apply)
-	}
-}
-
-func TestNoAdviceMovesAVolumeOntoAConfiguredDirectory(t *testing.T) {
-	tier.Slow(t)
-	withOperator(t, 1, func(o *operator) {
-		db := o.apps[0]
-		o.consents = true
-		o.must(o.edit(db, func(f *taskFile) { f.inner, f.backup = "volume", true }))
-		o.must("volume backup now db-data")
-		backup := o.backupsOf(db.volume)[1]
-		first := o.dataOf(db).machine
-		other := map[string]string{"n1": "n2", "n2": "n1"}[first]
-		o.must("volume move -from " + first + " -to n3 db-data uploads_db")
-		o.must("volume restore -to " + other + " db-data " + backup)
-		o.must("stop db")
-		o.must("volume move -from n3 -to " + other + " uploads_db")
-		o.must("volume restore -to n3 db-data " + backup)
-		o.must(o.unchanged(db) + " -detach")
-		o.shows("status db", "volume move -from "+other+" -to n3 uploads_db")
-	}, variety{compose: true, nested: true}.apply, func(o *operator) { o.hosts = []string{"n1", "n2"} })
 }
 
 func TestNoAdviceMovesAnInstanceThatLacksADirectory(t *testing.T) {

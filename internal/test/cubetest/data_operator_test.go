@@ -270,6 +270,7 @@ func (o *operator) volumeCommands() []action {
 		{3, o.recoverAnyCopy},
 		{2, o.importRows},
 		{3, o.destroyAndUndo},
+		{weightIf(o.migrates, 6), o.undoRelease},
 		{8, func(a *app) { o.follow(o.advice(a)) }},
 	}
 }

@@ -187,6 +187,9 @@ func (d programDriver) Start(ctx context.Context, c *driver.Config,
 	if c.Image != "" {
 		script.Options = nil // They are Docker's.
 	}
+	if c.Env["STEP"] != "" {
+		script.Options = map[string]any{"run_for": "2s"}
+	}
 	h, started, err := d.Driver.Start(ctx, &script, progress)
 	if err == nil && strings.Contains(c.Job, rehearsalInfix) {
 		return h, started, d.rehearse(c)

@@ -120,7 +120,7 @@ func (resticTwin) backUp(ctx context.Context, send restic.Request, dir string, o
 		return err
 	}
 	return json.NewEncoder(out).Encode(map[string]any{"message_type": "summary", "snapshot_id": id,
-		"total_files_processed": len(files), "total_bytes_processed": size})
+		"total_files_processed": len(zeros), "total_bytes_processed": size})
 }
 
 func (resticTwin) read(ctx context.Context, send restic.Request, id string) (fstest.MapFS, error) {

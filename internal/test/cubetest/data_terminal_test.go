@@ -28,7 +28,7 @@ var (
 	suggestion  = regexp.MustCompile(`(?m)(?:'|^ +|: +)cube ([^',\n]+)`)
 	// notAdvice matches commands that only read, that need a real machine, or that are mentioned without arguments.
 	notAdvice = regexp.MustCompile(
-		`^(agent|task init)|<copy>|\b(status|list|explain|timeline|history|logs)\b|^\S+( \S+)?( -namespace \S+)?$`)
+		`^(agent|task init|task exec)|<copy>|\b(status|list|explain|timeline|history|logs)\b|^\S+( \S+)?( -namespace \S+)?$`)
 	backupID     = regexp.MustCompile(`\b[0-9a-f]{8}\b`)
 	instanceName = regexp.MustCompile(`[\w/]+\[\d\]`)
 	startEmpty   = regexp.MustCompile(`To start empty instead, run 'cube (volume create [^']*)`)

@@ -34,6 +34,8 @@ const operatorSteps = 25 // The story of a longer history is hard to read.
 //   - backups don't end without consent;
 //   - harmless commands are not refused, and suggested ones work;
 //   - what stays broken is announced, and what is repaired is closed;
+//   - all screens give the same advice for a dead machine, and it gets the app running, with its volumes of one moment;
+//   - a disk that has gone back in time is reported, and so is a restore that goes back past a release step;
 //   - in the end, Cube's advice gets every app running, and needs no consent if the data is intact.
 func TestCarelessOperator(t *testing.T) {
 	history := countingExcuses(t)
@@ -123,6 +125,9 @@ func (o *operator) setUp() {
 			a.destination, a.inner = "", "host"
 			a.volume = a.source
 		}
+		if o.paired {
+			a.inner = "volume"
+		}
 		o.tell("%s.hcl says %+v", a.name, a.taskFile)
 		o.changeSecret(a)
 		if s := o.enter(o.unchanged(a)); s.code != 0 {
@@ -163,6 +168,7 @@ func (o *operator) history() {
 	}
 	for _, a := range o.apps {
 		o.step(o.bringBack, a)
+		o.step(func(*app) { o.decideRollbacks() }, nil)
 		o.step(o.checkBackups, a)
 		o.resumeTimedOutUpdate(a)
 	}

@@ -172,7 +172,7 @@ func TestRecoveryGoesOnWhereItStopped(t *testing.T) {
 		if other == plan.Steps[len(plan.Steps)-1].ToName {
 			other = machineAfter(other)
 		}
-		o.expect(0, "volume restore -detach -to "+other+" a_site latest")
+		o.expect(0, "volume restore -detach -to "+other+" a_site "+o.backupsOf("a_site")[1])
 		o.Leader().Crash()
 		o.expect(0, "node recover "+m.Name, "Restored volume b_site to "+other, "Removed")
 		o.Runs("site", 2, time.Minute)

@@ -152,7 +152,7 @@ func TestClusterProblems(t *testing.T) {
 		followers := slices.DeleteFunc(slices.Clone(c.Servers), func(a *Agent) bool { return a == leader })
 		c.Clients[1].Crash()
 		c.hasProblem(leader, "warning node n2 | Node is disconnected")
-		c.hasProblem(leader, "error node n2 | Node is down", "'cube node remove n2'")
+		c.hasProblem(leader, "error node n2 | Node is down", "'cube node recover n2'")
 
 		c.Submit(two)
 		c.Runs("web", 2, time.Minute)

@@ -204,7 +204,7 @@ func TestReleaseStepsNeverOverlap(t *testing.T) {
 		c.node(first).Crash()
 		c.deployment(api.DeploymentRunning, "which is down")
 		time.Sleep(30 * time.Minute) // virtual time; long enough for the step to count as lost
-		c.deployment(api.DeploymentFailed, "cube node remove")
+		c.deployment(api.DeploymentFailed, "cube node recover")
 		c.Submit(web("web:2"))
 		time.Sleep(time.Minute)
 		c.steps(1)

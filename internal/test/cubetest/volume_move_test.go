@@ -93,7 +93,7 @@ func TestMaintenanceOfAPinnedDatabase(t *testing.T) {
 		volume := `volume "data" { destination = "/data" }`
 		o.Submit(fakeTask("db", volume, "constraint {", `attribute = "node.name"`, `value = "`+from+`"`, "}"))
 		o.Runs("db", 1, time.Minute)
-		expect("volume move -to "+to+" data_db", 1, "db[0] cannot run on node")
+		expect("volume move -to "+to+" data_db", 1, "could not run on node")
 		o.Submit(fakeTask("db", volume))
 		expect("volume move -to "+to+" data_db", 0, "Moved volume")
 		o.Runs("db", 1, time.Minute)

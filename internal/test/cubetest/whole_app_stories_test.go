@@ -172,6 +172,6 @@ func TestLinkedVolumesMoveTogether(t *testing.T) {
 	withDeployer(t, 1, func(o *deployer) {
 		o.says("run "+o.put("compose.yaml", file), 0)
 		to := machineAfter(o.containers.instancesOf("web")[0].machine)
-		o.says("volume move -to "+to+" uploads_shop", 1, "cube volume move -to "+to+" uploads_shop data_shop")
+		o.says("volume move -to "+to+" uploads_shop", 0, "Moved volume uploads_shop", "Moved volume data_shop")
 	})
 }

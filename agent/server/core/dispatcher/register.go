@@ -189,7 +189,7 @@ func sameNode(known, claimed *api.Node) bool {
 }
 
 func sameVolume(a, b api.NodeVolume) bool {
-	return a.Same(b) && a.Empty == b.Empty && a.Filled == b.Filled
+	return a.Same(b) && a.Empty == b.Empty && a.Filled == b.Filled && a.Backups == b.Backups
 }
 
 func sameTrashed(a, b api.TrashedCopy) bool { return a.ID == b.ID && a.Size == b.Size }

@@ -2,7 +2,6 @@ package view
 
 import (
 	"bytes"
-	"slices"
 	"time"
 
 	"cube/api"
@@ -10,22 +9,7 @@ import (
 	"cube/fsm"
 )
 
-// RestoredPasswords warns about the passwords that have changed since the moment that a volume's data goes back to.
-func RestoredPasswords(s *fsm.Snapshot, namespace, volume string, at time.Time) (found []api.Problem) {
-	writes := func(r api.VolumeRequest) bool { return r.Source == volume && !r.Reads() }
-	for j := range s.Jobs() {
-		if j.Namespace() != namespace || j.Type.Completes() {
-			continue
-		}
-		for _, t := range j.Tasks {
-			if slices.ContainsFunc(t.ForSlot(s.OwnVolume(volume).Slot).Volumes, writes) {
-				found = append(found, changedPasswords(s, j, t, at)...)
-			}
-		}
-	}
-	return found
-}
-
+// changedPasswords warns about a task's passwords that have changed since a moment.
 func changedPasswords(s *fsm.Snapshot, j *api.Job, t *api.Task, since time.Time) (found []api.Problem) {
 	then := s.JobAt(j.Name, since)
 	historyMissing := then.Version > 1 && then.SubmittedAt.After(since) // The version of that time is no longer kept.

@@ -18,7 +18,7 @@ func WriteLockProblems(p *api.Permissions, s *fsm.Snapshot) (out []api.Problem) 
 		waits := func(t *api.Task) bool { return t.Count > 0 && slices.Contains(t.LockedDirectories(), l.Directory) }
 		nodeGone := n == nil || n.Status == api.NodeDown
 		if nodeGone && slices.ContainsFunc(j.Tasks, waits) {
-			out = append(out, wording.UnreachableWriterProblem(&l))
+			out = append(out, wording.UnreachableWriterProblem(&l, s.LostNode(l.NodeID)))
 		}
 	}
 	return out

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
@@ -32,6 +33,7 @@ type waitingCopy struct {
 	name    string
 	address netip.Addr
 	seen    time.Time
+	newer   *generation.NewerBackups // nil for a server
 }
 
 // waitingCopies has the latest copy of each member, by generation.KeyOf. It is safe for concurrent use.
@@ -77,7 +79,8 @@ func (s *Service) answerQuery(p identity.Peer, q generation.Query) generation.An
 		}
 	}
 	if q.Waiting || answer.Status == generation.Copy {
-		s.noteCopy(p, q.Claim.Address)
+		answer.Newer = s.newerBackups(p, q.DiskTime)
+		s.noteCopy(p, q.Claim.Address, answer.Newer)
 	}
 	return answer
 }
@@ -97,25 +100,53 @@ func (s *Service) probeSessions(p identity.Peer) (found bool) {
 	return found
 }
 
-func (s *Service) noteCopy(p identity.Peer, at netip.Addr) {
+// newerBackups returns the backups of a node's volumes that reach further than a disk, or nil if p is no node.
+func (s *Service) newerBackups(p identity.Peer, disk time.Time) *generation.NewerBackups {
 	m, _ := s.memberWithKey(p.Role, p.ID, p.PublicKey)
-	if m != nil && s.copies.add(generation.KeyOf(p), waitingCopy{m.Role, m.Name, at, time.Now()}) {
+	if m == nil || m.Role != api.RoleClient {
+		return nil
+	}
+	state := s.replica.Snapshot()
+	newer := &generation.NewerBackups{Node: cmp.Or(state.LostNode(m.ID), m.Name), Volumes: map[string]time.Time{}}
+	for _, v := range state.BackedUpVolumes() {
+		if v.NodeID != m.ID {
+			continue
+		}
+		until, current := api.RestorePoint(state.VolumeBackups(v.NodeID, v.Volume))
+		if current {
+			until = s.replica.Time().Add(-api.MaxLogLag)
+		}
+		if current || until.After(disk) {
+			newer.Volumes[v.Volume] = until
+		}
+	}
+	return newer
+}
+
+func (s *Service) noteCopy(p identity.Peer, at netip.Addr, newer *generation.NewerBackups) {
+	m, _ := s.memberWithKey(p.Role, p.ID, p.PublicKey)
+	if m != nil && s.copies.add(generation.KeyOf(p), waitingCopy{m.Role, m.Name, at, time.Now(), newer}) {
 		s.logger.Warn("a copy of a machine is waiting for a decision", "role", m.Role, "name", m.Name, "address", at)
 	}
 }
 
 // copyProblems returns a problem for each machine that waits as a copy.
 func (s *Service) copyProblems() (problems []api.Problem) {
-	byAddress := map[netip.Addr]api.Problem{}
+	byAddress, newer := map[netip.Addr]api.Problem{}, map[netip.Addr]*generation.NewerBackups{}
 	for key, c := range s.copies.list(time.Now()) {
 		original := s.cfg.Generations.Get(key).Address
 		hasTakenOver := original == c.address
 		if !hasTakenOver && byAddress[c.address].Object != api.ProblemServer {
 			byAddress[c.address] = wording.CopiedMachineProblem(c.role, c.name, c.address.String())
 		}
+		newer[c.address] = cmp.Or(newer[c.address], c.newer)
 	}
 	for _, at := range slices.SortedFunc(maps.Keys(byAddress), netip.Addr.Compare) {
-		problems = append(problems, byAddress[at])
+		p := byAddress[at]
+		if n := newer[at]; n != nil && len(n.Volumes) > 0 {
+			p = wording.WithNewerBackups(p, n.Node)
+		}
+		problems = append(problems, p)
 	}
 	return problems
 }

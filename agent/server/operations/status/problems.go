@@ -160,12 +160,10 @@ func (s *Service) nodeOf(snapshot *fsm.Snapshot, server *api.ServerStatus) strin
 }
 
 func nodeProblems(s *fsm.Snapshot, connected func(node string) bool, now time.Time) (found []api.Problem) {
-	down := map[string]int{} // by name
+	lost := s.LostNodes()
 	hasEdge := false
 	for n := range s.Nodes() {
-		if n.Status == api.NodeDown {
-			down[n.Name]++
-		} else if n.PublicEdge() {
+		if n.Status != api.NodeDown && n.PublicEdge() {
 			hasEdge = true
 		}
 	}
@@ -173,7 +171,7 @@ func nodeProblems(s *fsm.Snapshot, connected func(node string) bool, now time.Ti
 		unhealthy, hasFault := unhealthyNodeProblem(n)
 		switch {
 		case n.Status == api.NodeDown:
-			p := wording.NodeDownProblem(n, down[n.Name] > 1, s.NeedsRecovery(n.ID))
+			p := wording.NodeDownProblem(n, lost[n.ID])
 			if hasEdge && n.PublicEdge() { // The alarm goes out before Cube has looked the records up.
 				p.Hint += " " + wording.LeaveDNS
 			}

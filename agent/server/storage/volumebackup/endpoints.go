@@ -96,23 +96,24 @@ func (s *Service) backUpNow(ctx context.Context, from *source, to store, consent
 	}
 	report(api.VolumeBackupProgress{Stage: api.BackupWaiting})
 	// The loop may not have seen the volume yet.
-	for _, c := range scheduleChanges(s.replica.Snapshot(), sources{from.VolumeKey: from}, s.addresses()) {
-		if c.Volume != from.Ref {
-			continue
-		}
+	found, _ := findSources(s.replica.Snapshot())
+	for _, c := range scheduleChanges(s.replica.Snapshot(), found, s.addresses()) {
 		if _, err := s.replica.Apply(c, replica.LoopOrigin("volume-backup")); err != nil {
 			return nil, err
 		}
 	}
-	v, _ := s.replica.Snapshot().BackedUpVolume(from.Ref)
-	err := s.withRun(ctx, v, from.job.Namespace(), to, func(r *run) (err error) {
+	state := s.replica.Snapshot()
+	v, _ := state.BackedUpVolume(from.Ref)
+	volumes := append([]fsm.BackedUpVolume{v}, found[from.VolumeKey].companions(state, to.to)...)
+	err := s.withRuns(ctx, volumes, from.job.Namespace(), to, func(runs []*run) (err error) {
+		r := runs[0]
 		r.acceptsLoss = consent.CoversVolume(from.Volume)
 		err = r.sync(ctx, from.job.Namespace())
 		if err == nil {
 			err = r.checkLimit(from)
 		}
 		if err == nil {
-			m, err = s.backUp(ctx, r, from, report)
+			m, err = s.backUpTogether(ctx, runs, from.job.Namespace(), report)
 		}
 		return err
 	})
@@ -207,7 +208,8 @@ func (s *Service) withRunOf(ctx context.Context, m *manifest, synced func(*run) 
 			continue
 		}
 		if status.Repository == "" || strings.HasPrefix(status.Repository, m.namespace()+"/") {
-			return s.withRun(ctx, v, m.namespace(), to, work)
+			return s.withRuns(ctx, []fsm.BackedUpVolume{v}, m.namespace(), to,
+				func(runs []*run) error { return work(runs[0]) })
 		}
 	}
 	var lost fsm.BackedUpVolume

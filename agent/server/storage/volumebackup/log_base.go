@@ -147,7 +147,7 @@ func (s *Service) baseDue(v fsm.BackedUpVolume, from *source, row fsm.VolumeStor
 	if f == nil || from == nil {
 		return false
 	}
-	if !from.active || row.StartedOver() {
+	if !from.active || row.Undecided() || v.RolledBack() {
 		return false
 	}
 	logCurrent := row.Log.Archive != "" && row.Log.Until.IsZero()

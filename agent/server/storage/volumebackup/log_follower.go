@@ -258,6 +258,9 @@ func (f *follower) store(ctx context.Context, to store, prefix string, r *round)
 		}
 		done, err := f.writer.Copy(ctx, read, b.End, b.Complete)
 		r.behind = !done
+		if errors.Is(err, walarchive.ErrOtherHistory) {
+			f.noteRollback(b.Archive)
+		}
 		return err
 	}
 	b.Archive = prefix + b.identity() + newRepositoryName("", "", b.Complete)
@@ -427,6 +430,14 @@ func (f *follower) endArchive(name string, why error) {
 		}
 		f.gap = ": " + why.Error()
 	})
+}
+
+// noteRollback records that the database doesn't continue an archive, if a restore could bring back what it lacks.
+func (f *follower) noteRollback(archive string) {
+	v, _, _ := f.find()
+	if row, _ := v.Store(f.key.to); row.Bases.Archive == archive {
+		_ = f.change(func(l *fsm.VolumeLog) { l.RolledBack = f.service.replica.Time().UTC() }) // See endArchive.
+	}
 }
 
 func (f *follower) merge(ctx context.Context) {

@@ -25,6 +25,8 @@ type nodeRecovery struct {
 	state *fsm.Snapshot
 	node  *api.Node // nil if it was removed
 	plan  api.NodeRecovery
+	// past has the backups that a recovery may use, by volume. The first is the latest.
+	past map[string][]*manifest
 }
 
 // PlanNodeRecovery implements api.VolumeBackups.
@@ -34,7 +36,7 @@ func (s *Service) PlanNodeRecovery(ctx context.Context, node string) (*api.NodeR
 		return nil, err
 	}
 	s.dispatcher.AwaitNodes(ctx, func(*api.Node) bool { return true })
-	r := &nodeRecovery{Service: s, state: s.replica.Snapshot()}
+	r := &nodeRecovery{Service: s, state: s.replica.Snapshot(), past: map[string][]*manifest{}}
 	if err := r.state.CheckNotHeld(); err != nil {
 		return nil, err
 	}
@@ -51,6 +53,7 @@ func (s *Service) PlanNodeRecovery(ctx context.Context, node string) (*api.NodeR
 			r.plan.Steps = append(r.plan.Steps, r.stepFor(ctx, b))
 		}
 	}
+	r.chooseMoments()
 	r.plan.Locked = r.state.LockedBy(r.plan.NodeID)
 	r.addUnbound(seen)
 	r.chooseNodes(s.dispatcher.Directory(l).Loads(time.Now()))
@@ -166,6 +169,9 @@ func (r *nodeRecovery) stepFor(ctx context.Context, b api.VolumeBinding) api.Rec
 	step := api.RecoveryStep{Volume: b.Volume, Job: d.Job, Instance: d.Instance, Size: d.Size, Seed: d.Seed,
 		Unused: d.Unused}
 	name := api.QualifiedName(api.NamespaceOf(d.Job), b.Volume)
+	if r.node != nil && r.isInstalling(b) {
+		return blocked(step, "a restore to this machine has yet to end. To end it, run 'cube node remove %.8s'", b.NodeID)
+	}
 	if n := r.spareCopy(b); n != nil {
 		return blocked(step, "node %s has a copy that may be newer than any backup: see 'cube volume status %s'",
 			n.Name, name)
@@ -178,12 +184,15 @@ func (r *nodeRecovery) stepFor(ctx context.Context, b api.VolumeBinding) api.Rec
 		m, step.Warnings, err = r.latestBackup(ctx, &d)
 	}
 	switch {
+	case err != nil && m != nil:
+		return blocked(step, "%v. To use it anyway, run 'cube volume restore %s'. For others, see 'cube volume backup list %s'", err, m.arguments(), name)
 	case err != nil:
-		return blocked(step, "%v. See 'cube volume backup list %s', and use 'cube volume restore'", err, name)
+		return blocked(step, "%v. See 'cube volume backup list %s', and give your choice in place of latest to 'cube volume restore %[2]s latest'", err, name)
 	case m != nil && m.Dump:
 		return blocked(step, "%v", dumpAdvice(r.state, m, homeOf(r.state, m), false))
 	case m != nil:
-		return r.restoreStep(step, m)
+		step.Action = api.RecoverRestore
+		return step
 	case api.LastGoodBackup(d.Backups) != nil, wanted && !r.wasEmpty(b):
 		// Whoever accepts the loss of this volume expects a restore.
 		return blocked(step, "it should have a backup, but no store has one. To go on without its data, run 'cube volume release -node %.8s %s'", b.NodeID, name)
@@ -195,31 +204,110 @@ func (r *nodeRecovery) stepFor(ctx context.Context, b api.VolumeBinding) api.Rec
 	return step
 }
 
+// isInstalling reports whether the node was lost just as it put a restore in place. That waits for as long as it exists.
+func (r *nodeRecovery) isInstalling(b api.VolumeBinding) bool {
+	return slices.ContainsFunc(r.state.VolumeMoves(), func(m *api.VolumeMove) bool {
+		return m.Volume.Name == b.Volume && m.Stage == api.MoveSwitched && m.Locks(b.NodeID)
+	})
+}
+
 func blocked(step api.RecoveryStep, format string, args ...any) api.RecoveryStep {
 	step.Action = api.RecoverBlocked
 	step.Problem = fmt.Sprintf(format, args...)
 	return step
 }
 
-func (r *nodeRecovery) restoreStep(step api.RecoveryStep, m *manifest) api.RecoveryStep {
-	step.Action = api.RecoverRestore
+// chooseMoments gives each restore its backup. The volumes that share their pauses get the latest one that all have.
+func (r *nodeRecovery) chooseMoments() {
+	found, _ := findSources(r.state)
+	warned := map[string]bool{} // by the first volume of a set
+	for i := range r.plan.Steps {
+		step := &r.plan.Steps[i]
+		if step.Action != api.RecoverRestore {
+			continue
+		}
+		latest := r.past[step.Volume][0]
+		names, backups := r.sharePauses(step, found[fsm.VolumeKey{NodeID: r.plan.NodeID, Volume: step.Volume}])
+		if len(names) < 2 || r.restoreOf(step.Volume) != nil {
+			r.setBackup(step, latest)
+			continue
+		}
+		m, common := latest, commonMoment(backups)
+		switch {
+		case common != nil:
+			m = common[slices.Index(names, step.Volume)]
+		case !warned[names[0]]:
+			warned[names[0]] = true
+			step.Warnings = append(step.Warnings, wording.NoCommonMoment(step.Job, names))
+		}
+		if m.ID != latest.ID {
+			step.Backup = m.ID
+			step.Warnings = append(step.Warnings, wording.PassedOverBackup(step.Job, step.Volume, latest.String()))
+		}
+		r.setBackup(step, m)
+	}
+}
+
+// sharePauses returns the volumes that must be of one moment with that of a step, and the backups that each could get.
+// For one that has been restored or is being restored, that is only a stand-in for the backup that it has got.
+func (r *nodeRecovery) sharePauses(step *api.RecoveryStep, v *source) (names []string, backups [][]*manifest) {
+	if v == nil || !v.pauses() {
+		return nil, nil
+	}
+	for _, b := range r.state.AllVolumeBindings() {
+		joins := slices.ContainsFunc(v.together, func(o *source) bool { return o.Ref.ID == b.VolumeID })
+		related := joins || (b.Instance() == step.Instance && !b.Use.Unused)
+		if !related || slices.Contains(names, b.Volume) {
+			continue
+		}
+		if moment := r.chosenMoment(b); moment != "" {
+			names, backups = append(names, b.Volume), append(backups, []*manifest{{Moment: moment}})
+		} else if (joins || b.VolumeID == v.Ref.ID) && r.restores(b.Volume) {
+			names, backups = append(names, b.Volume), append(backups, r.past[b.Volume])
+		}
+	}
+	return names, backups
+}
+
+func (r *nodeRecovery) restores(volume string) bool {
+	return slices.ContainsFunc(r.plan.Steps, func(s api.RecoveryStep) bool {
+		return s.Volume == volume && s.Action == api.RecoverRestore
+	})
+}
+
+// chosenMoment returns the pause that a volume is being restored to, or has been restored to on another node.
+// It returns "" for any other volume.
+func (r *nodeRecovery) chosenMoment(b api.VolumeBinding) string {
+	if move := r.restoreOf(b.Volume); move != nil {
+		return move.Backup.Moment
+	}
+	if row, _ := r.state.BackedUpVolumeAt(b.NodeID, b.Volume); b.NodeID != r.plan.NodeID {
+		return row.RestoredMoment
+	}
+	return ""
+}
+
+// restoreOf returns the restore that has begun for a volume of the lost node, or nil.
+func (r *nodeRecovery) restoreOf(volume string) *api.VolumeMove {
+	for _, move := range r.state.VolumeMoves() {
+		if move.Volume.Name == volume && move.From == r.plan.NodeID && move.Backup != nil && move.Cancelable() {
+			return move
+		}
+	}
+	return nil
+}
+
+func (r *nodeRecovery) setBackup(step *api.RecoveryStep, m *manifest) {
 	step.BackupOf = m.Instance
 	step.Size = m.Size
 	step.Until = m.Time
-	for _, move := range r.state.VolumeMoves() {
-		ofVolume := move.Volume.Name == step.Volume && move.From == r.plan.NodeID
-		restoring := move.Backup != nil && move.Cancelable()
-		if ofVolume && restoring {
-			step.Move = move
-			step.To, step.ToName = move.To, move.ToName
-		}
-	}
+	step.Move = r.restoreOf(step.Volume)
 	if step.Move != nil { // Somebody may have chosen another backup or moment.
+		step.To, step.ToName = step.Move.To, step.Move.ToName
 		step.Until = step.Move.Backup.Time
 	}
 	step.Lost = max(0, r.replica.Time().Sub(step.Until))
-	step.Warnings = append(step.Warnings, view.RestoredPasswords(r.state, m.namespace(), m.Volume, step.Until)...)
-	return step
+	step.Warnings = append(step.Warnings, view.OlderDataWarnings(r.state, m.namespace(), m.Volume, step.Until)...)
 }
 
 // latestBackup returns what "latest" means for the data, or nil if it has no backup. A store may have been lost with
@@ -248,17 +336,28 @@ func (r *nodeRecovery) latestBackup(ctx context.Context,
 	row, _ := r.state.BackedUpVolumeAt(d.NodeID, d.Volume)
 	latest, err := f.selectBackup(ctx, api.VolumeBackupSelector{})
 	if err != nil {
-		return latest, warnings, err
+		return nil, warnings, err
 	}
 	switch {
 	case !replacesIt(latest) || latest.Lineage != row.Lineage:
-		err = fmt.Errorf("the latest backup %s is of another copy of the volume", f.suggest(latest))
-	case !latest.isPastOf(row):
-		err = fmt.Errorf("the latest backup %s may have data that a restore has replaced since", f.suggest(latest))
+		err = fmt.Errorf("the latest backup %s is of another copy of the volume", latest)
+	case !latest.isPastOf(row) && !latest.isLaterThan(row, f.backups):
+		err = fmt.Errorf("the latest backup %s may have data that a restore has replaced since", latest)
 	case latest.Damaged:
-		err = fmt.Errorf("the latest backup %s may be damaged", f.suggest(latest))
+		err = fmt.Errorf("the latest backup %s may be damaged", latest)
 	}
+	r.past[d.Volume] = append([]*manifest{latest}, where(f.backups, func(m *manifest) bool {
+		return (m.sameHistory(latest) || m.isPastOf(row)) && !m.Damaged && !m.Foreign && !m.Dump
+	})...)
 	return latest, warnings, err
+}
+
+// isLaterThan reports whether m has the data of a restore that the row has missed, as that of a restored cluster can.
+func (m *manifest) isLaterThan(v fsm.BackedUpVolume, all []*manifest) bool {
+	if m.Restore == "" || m.Restore == v.Restore {
+		return false
+	}
+	return v.Restore == "" || slices.ContainsFunc(all, func(o *manifest) bool { return o.hasPresentData(v) })
 }
 
 // isPastOf reports whether a volume's present data descends from the data of m. After a restore, and until the next
@@ -291,13 +390,17 @@ func (r *nodeRecovery) spareCopy(b api.VolumeBinding) *api.Node {
 	return nil
 }
 
-// wasEmpty reports whether the volume had no files when its node last looked, and another node would create it again.
+// wasEmpty reports whether the volume has never had files or had none when its node last looked, and another node would
+// create it again.
 func (r *nodeRecovery) wasEmpty(b api.VolumeBinding) bool {
-	if r.node == nil || r.node.Restored || b.Label.Kind != api.VolumeOwn {
+	if b.Label.Kind != api.VolumeOwn {
 		return false
 	}
-	if b.State == api.CopyPending {
+	if v := r.state.VolumeAt(b.NodeID, b.Volume); b.State == api.CopyPending || v.Home().Unfilled {
 		return true
+	}
+	if r.node == nil || r.node.Restored {
+		return false
 	}
 	return b.State == api.CopyCurrent && r.node.Volume(b.Volume).Empty
 }

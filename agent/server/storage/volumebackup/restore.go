@@ -16,7 +16,9 @@ import (
 	"cube/agent/server/core/view"
 	"cube/agent/server/security/access"
 	"cube/agent/server/storage/backup"
+	"cube/agent/server/storage/volumes"
 	"cube/api"
+	"cube/api/wording"
 	"cube/fsm"
 	"cube/internal/model"
 	"cube/internal/protocol/rpc"
@@ -51,7 +53,27 @@ func (s *Service) RestoreVolume(ctx context.Context, name string, r api.VolumeRe
 	if err != nil {
 		return nil, err
 	}
-	if err := authorizeRestore(api.PermissionsFrom(ctx), state, c); err != nil {
+	warnings, err := checkRestore(api.PermissionsFrom(ctx), state, m, c, r)
+	if err != nil {
+		return nil, err
+	}
+	w = auditlog.About(w, m.fullName(),
+		auditlog.Fields("backup", m.ID[:8], "to", state.NodeName(c.To), "no-undo", r.NoUndo))
+	c.Backup.Replace = w.Consent.CoversVolume(m.Volume) && r.LostNode == ""
+	if _, err := s.replica.Apply(c, replica.UserOrigin(w)); err != nil {
+		return nil, wording.WithWarnings(err, warnings)
+	}
+	if move := latestRestore(s.replica.Snapshot(), m); move != nil {
+		move.Warnings = warnings
+		return view.FilterMove(api.PermissionsFrom(ctx), move), nil
+	}
+	return nil, api.Errorf(api.CodeConflict, "the request ID was already used for another request")
+}
+
+// checkRestore refuses a restore that the caller may not start or can't mean. It returns what the caller should know.
+func checkRestore(p *api.Permissions, state *fsm.Snapshot, m *manifest, c *fsm.RestoreVolume,
+	r api.VolumeRestoreRequest) ([]api.Problem, error) {
+	if err := authorizeRestore(p, state, c); err != nil {
 		return nil, err
 	}
 	if err := checkStillLost(c, r.LostNode); err != nil {
@@ -62,16 +84,37 @@ func (s *Service) RestoreVolume(ctx context.Context, name string, r api.VolumeRe
 			return nil, err
 		}
 	}
-	w = auditlog.About(w, m.fullName(),
-		auditlog.Fields("backup", m.ID[:8], "to", state.NodeName(c.To), "no-undo", r.NoUndo))
-	c.Backup.Replace = w.Consent.CoversVolume(m.Volume) && r.LostNode == ""
-	if _, err := s.replica.Apply(c, replica.UserOrigin(w)); err != nil {
-		return nil, err
+	relocation, err := volumes.CheckRestore(p, state, c)
+	if err == nil && r.Backup == "latest" && r.At.IsZero() && r.LostNode == "" {
+		err = checkNoneLeftLost(state, m, c, relocation)
 	}
-	if move := latestRestore(s.replica.Snapshot(), m); move != nil {
-		return view.FilterMove(api.PermissionsFrom(ctx), move), nil
+	warnings := view.RestoreWarnings(p, state, c, relocation, m.Time)
+	if !c.Backup.Off {
+		warnings = append(warnings, otherMoments(p, state, m, c.From)...)
 	}
-	return nil, api.Errorf(api.CodeConflict, "the request ID was already used for another request")
+	return warnings, err
+}
+
+// checkNoneLeftLost refuses to restore only one of the volumes that a lost machine has of an instance. That would start
+// nothing, and the latest backups of each need not fit together. Whoever names a backup has chosen to go one by one.
+func checkNoneLeftLost(state *fsm.Snapshot, m *manifest, c *fsm.RestoreVolume, r fsm.Relocation) error {
+	for _, lost := range r.Lost {
+		if !c.Backup.Off || lost.Home().NodeID != c.From {
+			continue
+		}
+		node := cmp.Or(state.LostNode(c.From), state.NodeName(c.From))
+		return api.Errorf(api.CodeConflict, "its instances also need volume %s, which is on the same machine. To bring back all of its volumes, run '%s'. To restore them one by one, name a backup, as in 'cube volume restore %s'", lost.Name, api.RecoverCommand(node), m.arguments())
+	}
+	return nil
+}
+
+// arguments returns the arguments of 'cube volume restore' that select exactly this data.
+func (m *manifest) arguments() string {
+	text := fmt.Sprintf("%s %.8s", m.fullName(), m.ID)
+	if m.replay != "" {
+		return "-at " + formatMoment(m.Time) + " " + text
+	}
+	return text
 }
 
 // findForRestore is findData with the rules of NotBefore.
@@ -112,7 +155,7 @@ func checkChangesData(state *fsm.Snapshot, m *manifest, node string) error {
 		return nil
 	}
 	row, _ := state.BackedUpVolumeAt(node, m.Volume)
-	otherData := row.Lineage != m.Lineage || row.Restore != m.Restore || row.StartedOver()
+	otherData := row.Lineage != m.Lineage || row.Restore != m.Restore || row.StartedOver() || row.RolledBack()
 	v := n.Volume(m.Volume)
 	noData := v == nil || v.Empty || v.Emptied
 	if noData || otherData {
@@ -133,10 +176,7 @@ func latestRestore(state *fsm.Snapshot, m *manifest) *api.VolumeMove {
 		if move.Backup.Replay != m.replay || !sameMoment {
 			continue
 		}
-		answer := *move
-		answer.Warnings = view.RestoredPasswords(state, m.namespace(), m.Volume, move.Backup.Time)
-		answer.Warnings = append(answer.Warnings, view.RestoredUnused(state, move)...)
-		return &answer
+		return new(*move)
 	}
 	return nil
 }
@@ -149,12 +189,13 @@ func (s *Service) planRestore(state *fsm.Snapshot, m *manifest,
 		homeWorks := s.dispatcher.Reaches(n) && n.Volume(m.Volume) != nil && home.Allows(n)
 		return nil, dumpAdvice(state, m, home, homeWorks)
 	}
-	to, err := s.destination(state, r.To, home.NodeID)
+	to, err := s.destination(state, r.To, home, m)
 	if err != nil {
 		return nil, err
 	}
 	c := &fsm.RestoreVolume{Volume: m.Source, From: home.NodeID, To: to.ID, Backup: api.VolumeRestore{ID: m.ID,
-		Time: m.Time, Lineage: m.Lineage, Job: m.Job, AfterStop: m.AfterStop, NoUndo: r.NoUndo, Replay: m.replay}}
+		Time: m.Time, Lineage: m.Lineage, Job: m.Job, AfterStop: m.AfterStop, NoUndo: r.NoUndo, Replay: m.replay,
+		Moment: m.Moment}}
 	c.Volume.Made = &api.VolumeOrigin{}
 	switch {
 	case !s.dispatcher.Reaches(to):
@@ -194,11 +235,15 @@ func homeOf(state *fsm.Snapshot, m *manifest) (home api.VolumeBinding) {
 	return home
 }
 
-func (s *Service) destination(state *fsm.Snapshot, name, home string) (*api.Node, error) {
+func (s *Service) destination(state *fsm.Snapshot, name string, home api.VolumeBinding,
+	m *manifest) (*api.Node, error) {
 	if name != "" {
 		return s.dispatcher.FindNode(state, name)
 	}
-	if n := state.Node(home); s.dispatcher.Reaches(n) {
+	if n := state.Node(home.NodeID); s.dispatcher.Reaches(n) {
+		return n, nil
+	}
+	if n := s.newHome(state, home, m); n != nil {
 		return n, nil
 	}
 	ready := slices.DeleteFunc(state.FindNodes(""), func(n *api.Node) bool {
@@ -246,6 +291,9 @@ func dumpAdvice(state *fsm.Snapshot, m *manifest, home api.VolumeBinding, homeWo
 	default:
 		first = fmt.Sprintf("That database must be empty, or rows end up in it twice. If it isn't, run 'cube stop %s' and 'cube volume delete -node %s %s', which can be undone, and run the job again. ", home.Job,
 			home.NodeName, m.fullName())
+	}
+	for _, w := range view.OlderDataWarnings(state, m.namespace(), m.Volume, m.Time) {
+		first = "Note that " + strings.TrimSuffix(w.Line(), ".") + ". " + first
 	}
 	return api.Errorf(api.CodeInvalid, "backup %.8[1]s is a dump, which only its database can load. %[2]sTo load it, run: cube volume backup get %[3]s %.8[1]s > dump && cube task exec -i -instance %[4]d %[5]s/%[6]s -- %[7]s < dump",
 		m.ID, first, m.fullName(), home.Slot, home.Job, home.Task, m.Loader)

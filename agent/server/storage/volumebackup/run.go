@@ -26,6 +26,7 @@ type run struct {
 	volume  fsm.BackedUpVolume
 	status  fsm.VolumeStore // changed as the work goes on, and stored by save
 	backups []*manifest     // of all volumes with this name, newest first; set by sync
+	onNode  api.NodeVolume  // what the home's node reports; zero if that is not the current copy
 	lastFor time.Time       // see fsm.RecordVolumeBackup
 
 	readers *readers
@@ -35,38 +36,57 @@ type run struct {
 	follower func() *follower // of the volume's log in this store, or nil
 	logError error            // why the latest backup is not a base for that log
 
-	acceptsLoss bool // the user wants a backup even if the database has started over
+	joint rpc.JointBackup // see backUpTogether
+	began time.Time       // the same for all volumes of a pause
+
+	acceptsLoss bool // the user wants a backup even if the database has started over, or was rolled back
 }
 
-// withRun calls work when it is the volume's turn, and stores the results.
-func (s *Service) withRun(ctx context.Context, v fsm.BackedUpVolume, namespace string, to store,
-	work func(*run) error) error {
-	return s.exclusively(ctx, namespace, v.Volume, v.Lineage, func() error {
-		current, _ := s.replica.Snapshot().BackedUpVolume(v.Ref)
-		before, ok := current.Store(to.to)
-		if !ok || current.Lineage != v.Lineage {
-			return errVolumeChanged()
+// withRuns calls work when it is the turn of all the volumes, and stores the results. The runs are in the same order.
+func (s *Service) withRuns(ctx context.Context, volumes []fsm.BackedUpVolume, namespace string, to store,
+	work func([]*run) error) error {
+	var turns []string
+	for _, v := range volumes {
+		turns = append(turns, turnOf(v.Volume, v.Lineage))
+	}
+	slices.Sort(turns)
+	return s.withTurns(ctx, namespace, turns, func() error {
+		var runs []*run
+		for _, v := range volumes {
+			current, _ := s.replica.Snapshot().BackedUpVolume(v.Ref)
+			if _, ok := current.Store(to.to); !ok || current.Lineage != v.Lineage {
+				return errVolumeChanged()
+			}
+			runs = append(runs, s.newRun(current, to))
 		}
-		r := s.newRun(current, to)
-		err := work(r)
+		err := work(runs)
 		if ctx.Err() != nil {
 			return public{context.Cause(ctx)}
 		}
-		if was, is := before.Status(), r.status.Status(); was.Error+was.Damage != is.Error+is.Damage {
-			if problem := cmp.Or(is.Damage, is.Error); problem != "" {
-				s.logger.Error("volume backup failed", "volume", v.Volume, "to", to.to, "error", problem)
-			}
+		for _, r := range runs {
+			s.logFailure(r)
+			saveErr := r.save(ctx)
+			err = cmp.Or(err, saveErr)
 		}
-		saveErr := r.save(ctx)
-		return cmp.Or(err, saveErr)
+		return err
 	})
+}
+
+// logFailure logs what a run has found wrong, unless that was known.
+func (s *Service) logFailure(r *run) {
+	before, _ := r.volume.Store(r.store.to)
+	was, is := before.Status(), r.status.Status()
+	if problem := cmp.Or(is.Damage, is.Error); problem != "" && was.Error+was.Damage != is.Error+is.Damage {
+		s.logger.Error("volume backup failed", "volume", r.volume.Volume, "to", r.store.to, "error", problem)
+	}
 }
 
 func errVolumeChanged() error { return failure("the volume or its job has changed: try again") }
 
 func (s *Service) newRun(v fsm.BackedUpVolume, to store) *run {
 	status, _ := v.Store(to.to)
-	return &run{store: to, volume: v, status: status, readers: &s.readers, now: s.replica.Time,
+	return &run{store: to, volume: v, onNode: currentCopy(s.replica.Snapshot(), v),
+		status: status, readers: &s.readers, now: s.replica.Time,
 		follower: func() *follower { return s.follower(logKeyOf(v, to.to)) },
 		apply: func(c fsm.Body) error {
 			_, err := s.replica.Apply(c, replica.LoopOrigin("volume-backup"))
@@ -86,7 +106,9 @@ func (s *Service) runDue(ctx context.Context, v fsm.BackedUpVolume, from *source
 	if from != nil {
 		namespace = from.job.Namespace()
 	}
-	return s.withRun(ctx, v, namespace, store, func(r *run) error {
+	volumes := append([]fsm.BackedUpVolume{v}, from.companions(s.replica.Snapshot(), to)...)
+	return s.withRuns(ctx, volumes, namespace, store, func(runs []*run) error {
+		r := runs[0]
 		if err := r.sync(ctx, namespace); err != nil {
 			return err
 		}
@@ -108,7 +130,7 @@ func (s *Service) runDue(ctx context.Context, v fsm.BackedUpVolume, from *source
 			return err
 		}
 		quiet := r.status.LastGood.IsZero() && r.status.Error == "" && r.status.Failures < quietFailures
-		m, _ := s.backUp(ctx, r, from, func(api.VolumeBackupProgress) {}) // r.status has the error.
+		m, _ := s.backUpTogether(ctx, runs, namespace, func(api.VolumeBackupProgress) {}) // r.status has the error.
 		if m == nil && quiet {
 			r.status.Error = ""
 		}
@@ -117,13 +139,11 @@ func (s *Service) runDue(ctx context.Context, v fsm.BackedUpVolume, from *source
 }
 
 // backUp makes one attempt and notes its outcome. If only the deletion of old backups fails, it returns both results.
-func (s *Service) backUp(ctx context.Context, r *run, from *source,
-	progress func(api.VolumeBackupProgress)) (*manifest, error) {
+func (s *Service) backUp(ctx context.Context, r *run, progress func(api.VolumeBackupProgress)) (*manifest, error) {
 	// The instance may have been replaced while this backup waited for its turn.
-	state, found := s.replica.Snapshot(), sources{}
-	found.addJob(state, state.Job(from.job.Name))
-	found.addOrphan(state, r.volume)
-	from = found[from.VolumeKey]
+	state := s.replica.Snapshot()
+	found, _ := findSources(state)
+	from := found[r.volume.VolumeKey]
 	if from == nil || from.VolumeHome != r.volume.VolumeHome {
 		return nil, errVolumeChanged()
 	}
@@ -135,6 +155,11 @@ func (s *Service) backUp(ctx context.Context, r *run, from *source,
 	worker, err := s.dispatcher.WorkerOf(node.ID)
 	if err != nil {
 		return nil, r.blocked(failure("node %s is not connected", node.Name))
+	}
+	r.onNode = currentCopy(s.replica.Snapshot(), r.volume) // The node may just have come back.
+	r.status.Newer = r.newerBackup()
+	if !r.acceptsLoss && r.rolledBack() {
+		return nil, errRolledBack(state, r.volume)
 	}
 	m, err := r.backUp(ctx, from, node, worker.BackUpVolume, progress)
 	if from.stopped(state) && (m != nil || from.empty(s.replica.Snapshot())) {
@@ -192,6 +217,7 @@ func (r *run) sync(ctx context.Context, namespace string) error {
 	r.status.Synced = true
 	r.status.CheckError = ""
 	r.setLast(last)
+	r.status.Newer = r.newerBackup()
 	return nil
 }
 
@@ -213,6 +239,7 @@ func (m *manifest) hasPresentData(v fsm.BackedUpVolume) bool {
 func (r *run) setLast(m *manifest) {
 	r.status.Bases = r.logBases()
 	r.status.System = m.System
+	r.status.Moment = m.Moment
 	if m.ID == r.status.LastID {
 		return
 	}
@@ -325,6 +352,7 @@ func (r *run) backUp(ctx context.Context, from *source, node *api.Node, call nod
 	r.backups = slices.Insert(r.backups, 0, m)
 	r.setLast(m)
 	r.status.Failures, r.status.Error = 0, ""
+	r.status.Newer = time.Time{}
 	r.status.Damage = ""
 	if err := r.save(ctx); err != nil {
 		return m, err
@@ -373,7 +401,7 @@ func (r *run) newManifest(repo repository, from *source, node *api.Node) *manife
 	v := node.Volume(from.Volume)
 	m := &manifest{
 		VolumeBackup: api.VolumeBackup{Volume: v.Name, Instance: from.instance(), NodeName: node.Name,
-			Time: r.now().UTC(), Dump: from.isDump(),
+			Time: cmp.Or(r.began, r.now()).UTC(), Dump: from.isDump(),
 			AfterStop: !from.active && !r.status.Stopped.IsZero()},
 		Source: api.NodeVolume{Name: v.Name, Namespaces: api.NamespaceList{from.job.Namespace()}},
 		Job:    from.job.Name, Task: from.task.Name, Slot: from.slot,
@@ -381,10 +409,11 @@ func (r *run) newManifest(repo repository, from *source, node *api.Node) *manife
 		Ancestry: r.store.ancestry, Keep: from.policy.Keep, Unscheduled: r.unscheduled(from.policy),
 	}
 	m.Source.Label = from.label
+	m.Copy = api.CopyRecord{ID: v.ID, Replaces: v.Replaces}
 	if m.Dump {
 		m.Loader = loaderFor(from.policy.Command)
 	}
-	m.Expires = m.Time.Add(lifetime(from.policy))
+	m.Expires = m.Time.Add(from.lifetimeAt(m.Time, where(r.backups, repo.holds)))
 	m.Since = m.Time
 	for _, o := range r.backups {
 		m.Sequence = max(m.Sequence, o.Sequence+1)
@@ -400,7 +429,7 @@ func (r *run) copy(ctx context.Context, m *manifest, from *source, call nodeCall
 	progress func(api.VolumeBackupProgress)) ([]byte, error) {
 	repo, earlier := m.repository, where(r.backups, m.repository.holds)
 	order := rpc.BackupOrder{Volume: from.Volume, Copy: from.Copy, Password: repo.password(), Policy: from.policy,
-		Allocation: from.row.ID}
+		Allocation: from.row.ID, Together: r.joint}
 	if len(earlier) == 0 {
 		if err := repo.run(ctx, backup.FullAccess, restic.Repository.Init); err != nil {
 			return nil, err
@@ -435,9 +464,10 @@ func (r *run) copy(ctx context.Context, m *manifest, from *source, call nodeCall
 		return nil, failure("node %s reported a backup that it has not stored", m.NodeName)
 	}
 	m.ID = result.Snapshot
+	m.Copy.Backups = result.Count
 	m.Files, m.Size = result.Files, result.Size
 	m.Added = h.Added()
-	m.Paused = result.Paused
+	m.Paused, m.Moment = result.Paused, result.Moment
 	m.Flushed, m.Finished = result.Flushed, result.Finished
 	m.Root = result.Root
 	progress(api.VolumeBackupProgress{Stage: api.BackupChecking})

@@ -60,8 +60,10 @@ func backupDue(state *fsm.Snapshot, v *source, s fsm.VolumeStore, now time.Time)
 	switch {
 	case v == nil || s.Every == 0:
 		return false
-	case s.StartedOver() || now.Before(nextBackup(s, true)):
+	case s.Undecided() || v.rolledBack(state):
 		return false
+	case now.Before(nextBackup(s, true)):
+		return now.Sub(s.LastGood) > firstRetry && v.ready(state) && v.lacksCommonMoment(state, s)
 	case !s.Stopped.IsZero():
 		if !v.stopped(state) {
 			return false
@@ -89,8 +91,9 @@ type scheduleLoop struct {
 	followLogs func(context.Context, *sync.WaitGroup, fsm.BackedUpVolume, *source)
 	baseDue    func(fsm.BackedUpVolume, *source, fsm.VolumeStore) bool
 
-	running sync.WaitGroup
-	busy    sync.Map // by workKey
+	running  sync.WaitGroup
+	busy     sync.Map // by workKey
+	compared sync.Map // comparison by workKey
 }
 
 type workKey struct {
@@ -131,12 +134,13 @@ func (l *scheduleLoop) Run(ctx context.Context) error {
 func (l *scheduleLoop) advance(ctx context.Context, state *fsm.Snapshot, v fsm.BackedUpVolume, from *source,
 	s fsm.VolumeStore) {
 	now := l.Now()
-	needsSync := !s.Synced || s.CheckError != ""
+	key, current := workKey{v.Ref, v.Restore, s.To}, comparisonFor(state, v, s)
+	compared, _ := l.compared.Load(key)
+	needsSync := !s.Synced || s.CheckError != "" || (current.copyID != "" && compared != current)
 	due := needsSync || readBackDue(s, now) || backupDue(state, from, s, now) || l.baseDue(v, from, s)
 	if !due {
 		return
 	}
-	key := workKey{v.Ref, v.Restore, s.To}
 	if _, busy := l.busy.LoadOrStore(key, true); busy {
 		return
 	}
@@ -146,7 +150,9 @@ func (l *scheduleLoop) advance(ctx context.Context, state *fsm.Snapshot, v fsm.B
 		if err := l.work(ctx, v, from, s.To); err != nil {
 			delay := firstRetry + min(l.Now().Sub(now), time.Hour) // A long attempt has cost the store more.
 			signal.Wait(ctx, newSettings, time.Now().Add(delay))
+			return
 		}
+		l.compared.Store(key, current)
 	})
 }
 

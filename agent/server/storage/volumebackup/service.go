@@ -184,7 +184,17 @@ func inPool[H comparable](ctx context.Context, pool *share.PoolOf[H], holder H, 
 
 // exclusively runs work as a transfer, while nothing else writes to the lineage's repositories or checks them.
 func (s *Service) exclusively(ctx context.Context, namespace, volume, lineage string, work func() error) error {
-	return withPoolUnit(ctx, &s.volumes, volume+" "+lineage, share.Each(1), func() error {
+	return s.withTurns(ctx, namespace, []string{turnOf(volume, lineage)}, work)
+}
+
+func turnOf(volume, lineage string) string { return volume + " " + lineage }
+
+// withTurns is like exclusively for several lineages, which count as one transfer. They must be sorted.
+func (s *Service) withTurns(ctx context.Context, namespace string, turns []string, work func() error) error {
+	if len(turns) == 0 {
 		return inPool(ctx, &s.transfers, api.RootNamespace(namespace), work)
+	}
+	return withPoolUnit(ctx, &s.volumes, turns[0], share.Each(1), func() error {
+		return s.withTurns(ctx, namespace, turns[1:], work)
 	})
 }

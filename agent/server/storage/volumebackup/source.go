@@ -22,6 +22,10 @@ type source struct {
 	host   bool                // the volume comes from the node's configuration, or fsm.VolumeWriter.Host is set
 	active bool                // the job may still change the data
 	lent   bool                // the job has stopped, but another one may change the data; implies active
+	// together has the volumes that are copied in one pause, including this one, in the order of their names. It is nil
+	// if there are no others. Only findSources sets it.
+	together []*source
+	ownEvery time.Duration // policy.Every as its job has it; see shareSchedule
 }
 
 func (v *source) instance() string { return api.InstanceName(v.job.Name, v.task.Name, v.slot) }
@@ -48,6 +52,7 @@ func findSources(s *fsm.Snapshot) (found sources, asked bool) {
 	for _, v := range s.BackedUpVolumes() {
 		found.addOrphan(s, v)
 	}
+	found.join(s)
 	return found, asked
 }
 
@@ -112,7 +117,10 @@ func (v *source) stopped(s *fsm.Snapshot) bool {
 // empty reports whether the node has found no files in the volume.
 func (v *source) empty(s *fsm.Snapshot) bool {
 	n := s.Node(v.NodeID)
-	return n != nil && n.Volume(v.Volume) != nil && n.Volume(v.Volume).Empty
+	if n == nil || n.Volume(v.Volume) == nil {
+		return false
+	}
+	return n.Volume(v.Volume).Empty || !n.Volume(v.Volume).Filled
 }
 
 func (found sources) addJob(s *fsm.Snapshot, j *api.Job) (asked bool) {
@@ -215,6 +223,11 @@ func (v *source) check(s *fsm.Snapshot) error {
 		return failure("%s is not running, so it cannot run the backup command", v.instance())
 	}
 	return nil
+}
+
+func (v *source) rolledBack(s *fsm.Snapshot) bool {
+	row, _ := s.BackedUpVolume(v.Ref)
+	return row.RolledBack()
 }
 
 func (v *source) isDump() bool { return len(v.policy.Command) > 0 }

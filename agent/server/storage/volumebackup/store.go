@@ -65,8 +65,10 @@ type manifest struct {
 	Keep             int            // see api.VolumeBackupPolicy
 	Unscheduled      bool           `json:",omitempty"` // see maxUnscheduled
 	NodeID           string
-	Flushed          time.Time `json:",omitzero"`
-	Finished         time.Time `json:",omitzero"`
+	Copy             api.CopyRecord `json:",omitzero"`  // only with ID, Replaces and Backups; see newerBackup
+	Moment           string         `json:",omitempty"` // see rpc.BackupResult
+	Flushed          time.Time      `json:",omitzero"`
+	Finished         time.Time      `json:",omitzero"`
 	Root             rpc.VolumeRoot
 	Log              *logBase `json:",omitempty"`
 	System           uint64   `json:",omitempty"` // see fsm.VolumeBackupResults

@@ -273,3 +273,18 @@ func TestSlowUploadGetsItsTime(t *testing.T) {
 		time.Sleep(time.Hour) // for the abandoned write
 	})
 }
+
+func TestSharedScheduleKeepsTheOwnHistory(t *testing.T) {
+	daily := &source{policy: api.VolumeBackupPolicy{Every: 24 * time.Hour, Keep: 30}}
+	daily.together = []*source{daily, {policy: api.VolumeBackupPolicy{Every: time.Hour, Keep: 2}}}
+	daily.shareSchedule()
+	var backups []*manifest
+	now := time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
+	for range 40 * 24 {
+		now = now.Add(daily.policy.Every)
+		m := &manifest{VolumeBackup: api.VolumeBackup{Time: now, Expires: now.Add(daily.lifetimeAt(now, backups))}}
+		backups = retained(append([]*manifest{m}, backups...), daily.policy.Keep, now)
+	}
+	equal(t, "days of history", int(now.Sub(backups[len(backups)-1].Time).Hours()/24), 29)
+	equal(t, "few backups", len(backups) <= 60, true)
+}

@@ -5,15 +5,16 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"cube/api"
 	"cube/api/reason"
 	"cube/api/wording"
+	"cube/fsm"
 	"cube/scheduler"
 )
 
-// volumeGroup has the volumes of a lost node that must get the same new node: those of one instance, those of a job
-// that runs together, and those of everybody who shares one of them.
+// volumeGroup has the volumes of a lost node that must get the same new node. See fsm.VolumeSet.
 type volumeGroup struct {
 	scheduler.VolumeSet
 	restores []*api.RecoveryStep
@@ -58,6 +59,18 @@ func (r *nodeRecovery) chooseNodes(loads map[string]api.NodeLoad) {
 	}
 }
 
+// newHome returns the node that a recovery would choose for a volume whose home is out of reach, or nil.
+func (s *Service) newHome(state *fsm.Snapshot, home api.VolumeBinding, m *manifest) *api.Node {
+	l, err := s.replica.CurrentLeadership()
+	if err != nil || home.Job == "" {
+		return nil
+	}
+	r := &nodeRecovery{Service: s, state: state, plan: api.NodeRecovery{NodeID: home.NodeID,
+		Steps: []api.RecoveryStep{{Action: api.RecoverRestore, Volume: home.Volume, Job: home.Job, Size: m.Size}}}}
+	r.chooseNodes(s.dispatcher.Directory(l).Loads(time.Now()))
+	return state.Node(r.plan.Steps[0].To)
+}
+
 // blockIfUndecided blocks a group's restores if one of its volumes needs a decision. They would start nothing, and if
 // the machine returned, the group's data would be on two nodes.
 func (r *nodeRecovery) blockIfUndecided(g *volumeGroup) (held bool) {
@@ -73,81 +86,32 @@ func (r *nodeRecovery) blockIfUndecided(g *volumeGroup) (held bool) {
 }
 
 func (r *nodeRecovery) groupOf(volume string) *volumeGroup {
-	g := &volumeGroup{}
-	bindings := r.tiedTo(volume)
-	counted := map[string]bool{}
-	for _, b := range bindings {
-		g.Volumes = append(g.Volumes, b.Volume)
-		n := r.state.Node(b.NodeID)
-		seemsUp := n != nil && n.Status != api.NodeDown
-		if seemsUp && n != r.node {
-			g.homes = append(g.homes, n.ID)
+	set := r.state.VolumeSetOf(r.state.VolumeAt(r.plan.NodeID, volume))
+	g := &volumeGroup{VolumeSet: scheduler.VolumeSet{Instances: set.Instances}}
+	var lost []string
+	for _, v := range set.Volumes {
+		g.Volumes = append(g.Volumes, v.Name)
+		for _, c := range v.Copies {
+			if c.State == api.CopyIncoming {
+				g.homes = append(g.homes, c.NodeID)
+			}
 		}
-		if key, instances := r.unitOf(b); !counted[key] {
-			counted[key] = true
-			g.Instances = append(g.Instances, instances...)
+		n := r.state.Node(v.Home().NodeID)
+		switch {
+		case v.Home().NodeID == r.plan.NodeID:
+			lost = append(lost, v.Name)
+		case n != nil && n.Status != api.NodeDown:
+			g.homes = append(g.homes, n.ID)
 		}
 	}
 	for i := range r.plan.Steps {
 		step := &r.plan.Steps[i]
-		ofStep := func(b api.VolumeBinding) bool { return b.NodeID == r.plan.NodeID && b.Volume == step.Volume }
-		if step.Action != api.RecoverRestore || !slices.ContainsFunc(bindings, ofStep) {
+		if step.Action != api.RecoverRestore || !slices.Contains(lost, step.Volume) {
 			continue
 		}
 		g.restores = append(g.restores, step)
-		if step.Move != nil {
-			g.homes = append(g.homes, step.To)
-		}
 	}
 	return g
-}
-
-// tiedTo returns the bindings of the group that a volume of the lost node belongs to.
-func (r *nodeRecovery) tiedTo(volume string) []api.VolumeBinding {
-	byUnit := map[string][]api.VolumeBinding{}
-	for _, b := range r.state.AllVolumeBindings() {
-		if key, _ := r.unitOf(b); key != "" {
-			byUnit[key] = append(byUnit[key], b)
-		}
-	}
-	tied := r.state.VolumeBindingsOn(r.plan.NodeID, volume)
-	for i := 0; i < len(tied); i++ { // tied grows during the loop.
-		key, _ := r.unitOf(tied[i])
-		next := byUnit[key]
-		if tied[i].NodeID == r.plan.NodeID {
-			next = slices.Concat(next, r.state.VolumeBindingsOn(r.plan.NodeID, tied[i].Volume))
-		}
-		for _, b := range next {
-			same := func(o api.VolumeBinding) bool { return o.Volume == b.Volume && o.Instance() == b.Instance() }
-			if !slices.ContainsFunc(tied, same) {
-				tied = append(tied, b)
-			}
-		}
-	}
-	return tied
-}
-
-// unitOf returns the instances that a binding ties to its node, and a key for them. That is one instance, or the whole
-// job if it runs together. The key is "" if the binding ties nothing.
-func (r *nodeRecovery) unitOf(b api.VolumeBinding) (key string, instances []scheduler.TaskOfJob) {
-	j := r.state.Job(b.Job).ForSlot(b.Slot)
-	if j == nil { // It was purged, and may have run together.
-		return fmt.Sprint(b.Job, " ", b.Slot), nil
-	}
-	t := j.Task(b.Task)
-	if t == nil || !slices.Contains(j.BoundVolumes(t), b.Volume) {
-		t = writerOf(j, b.Task, b.Volume)
-	}
-	switch {
-	case t == nil:
-		return "", nil
-	case !j.Together:
-		return api.InstanceName(j.Name, t.Name, b.Slot), []scheduler.TaskOfJob{{Job: j, Task: t}}
-	}
-	for _, t := range r.state.Job(b.Job).Tasks {
-		instances = append(instances, slices.Repeat([]scheduler.TaskOfJob{{Job: j, Task: t}}, t.Count)...)
-	}
-	return j.Name, instances
 }
 
 // rulesOut returns why the group's volumes can't be restored to a node, or "". A recovery never replaces data.
@@ -200,7 +164,7 @@ func (g *volumeGroup) refusals() string {
 	const listed = 4
 	var texts []string
 	for _, f := range g.Refusals {
-		texts = append(texts, f.Node+": "+wording.Reason(f.Why))
+		texts = append(texts, f.Node.Name+": "+wording.Reason(f.Why))
 	}
 	slices.Sort(texts)
 	if len(texts) > listed {

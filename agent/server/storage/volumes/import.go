@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"cube/agent/server/core/auditlog"
 	"cube/agent/server/core/view"
@@ -49,8 +50,12 @@ func (s *Service) ImportVolume(ctx context.Context, name string, to api.VolumeLo
 	c.Backup.ID = id
 	c.Backup.Lineage = cmp.Or(c.Backup.Lineage, id)
 	c.Backup.Replace = w.Consent.CoversVolume(name)
+	relocation, err := CheckRestore(p, snapshot, c)
+	if err != nil {
+		return nil, err
+	}
 	w = auditlog.About(w, name, auditlog.Fields("node", snapshot.NodeName(c.To)))
-	return s.startMove(p, c, w, isThis)
+	return s.startRestore(p, c, w, isThis, view.RestoreWarnings(p, snapshot, c, relocation, time.Time{}))
 }
 
 func currentCopies(p *api.Permissions, s *fsm.Snapshot, name string) []*api.VolumeView {

@@ -14,7 +14,6 @@ import (
 	"cube/api/wording"
 	"cube/fsm"
 	"cube/internal/model"
-	"cube/scheduler"
 )
 
 // MoveVolume implements api.Volumes. It only starts the move; moveLoop carries it out.
@@ -47,10 +46,8 @@ func (s *Service) MoveVolume(ctx context.Context, name string, r api.VolumeMoveR
 	}
 	w = auditlog.About(w, name, auditlog.Fields("from", from.NodeName, "to", to.Name))
 	move := &fsm.MoveVolume{Volume: name, From: from.NodeID, To: to.ID}
-	if err := snapshot.CheckMove(move); err != nil {
-		return nil, err
-	}
-	if err := checkWritersMayFollow(p, snapshot, move); err != nil {
+	relocation, err := snapshot.PlanMove(move)
+	if err := checkRelocation(p, snapshot, relocation, err); err != nil {
 		return nil, err
 	}
 	// Check with the destination node first to avoid stopping instances for a move that can't succeed.
@@ -77,27 +74,6 @@ func (s *Service) startMove(p *api.Permissions, c fsm.Body, w api.WriteMeta,
 	return nil, api.Errorf(api.CodeConflict, "the request ID was already used for another request")
 }
 
-// checkWritersMayFollow refuses a move to a node that a task of the volume may not run on.
-func checkWritersMayFollow(p *api.Permissions, snapshot *fsm.Snapshot, m *fsm.MoveVolume) error {
-	to := snapshot.Node(m.To)
-	for _, b := range snapshot.VolumeBindingsOn(m.From, m.Volume) {
-		j := snapshot.Job(b.Job)
-		inUse := j != nil && !j.Stopped && !b.Use.Unused
-		if !inUse {
-			continue
-		}
-		if t := j.Task(b.Task); t == nil || scheduler.Allows(j, t)(to) {
-			continue
-		}
-		writer := "the instance that writes to it"
-		if p.Allows(api.CapRead, j.Namespace()) {
-			writer = b.Instance()
-		}
-		return api.Errorf(api.CodeConflict, "%s cannot run on node %s because of its constraints, datacenters or driver. Update the job to allow both nodes, or stop it, and then move the volume", writer, to.Name)
-	}
-	return nil
-}
-
 // moveSource returns the copy to move.
 func (s *Service) moveSource(p *api.Permissions, snapshot *fsm.Snapshot, name, from string,
 	to *api.Node) (*api.VolumeView, error) {
@@ -112,7 +88,7 @@ func (s *Service) moveSource(p *api.Permissions, snapshot *fsm.Snapshot, name, f
 		return v.Gone || v.State.IsSpare() || v.NodeID == to.ID
 	})
 	if v := to.Volume(name); len(found) == 0 && v != nil && view.SeesVolume(p, v) {
-		return findView(p, snapshot, name, to) // let CheckMove report the error
+		return findView(p, snapshot, name, to) // let PlanMove report the error
 	}
 	return onlyView(preferBound(found), name, "-from")
 }

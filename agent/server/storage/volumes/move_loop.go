@@ -115,6 +115,9 @@ func (v *moveLoop) step(ctx context.Context, s *fsm.Snapshot, m *api.VolumeMove)
 		return nil
 	case displaced != nil:
 		return displaced
+	case m.Stage == api.MoveChecking && m.Backup == nil:
+		v.advance(m, fsm.AdvanceVolumeMove{Stage: api.MoveStopping})
+		return nil
 	case m.Stage == api.MoveChecking:
 		return v.checkBackup(ctx, s, m)
 	case m.Stage == api.MoveStopping:

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"cube/agent/server/core/auditlog"
 	"cube/agent/server/core/replica"
 	"cube/agent/server/core/view"
 	"cube/api"
 	"cube/api/brief"
+	"cube/api/wording"
 	"cube/fsm"
 	"cube/internal/model"
 )
@@ -37,18 +39,12 @@ func (c spareCopy) volume() api.NodeVolume {
 	return v
 }
 
-// answer returns the move that recovers the copy, as its caller sees it.
-func (c spareCopy) answer(p *api.Permissions, s *fsm.Snapshot, m *api.VolumeMove) *api.VolumeMove {
-	lastUsed := c.in.LastWrite // If that is unknown, every change of a password counts.
+// lastUsed returns the moment that the copy's data is from. If it is unknown, every later change counts.
+func (c spareCopy) lastUsed() time.Time {
 	if c.trashed != nil {
-		lastUsed = c.trashed.At
+		return c.trashed.At
 	}
-	m = view.FilterMove(p, m)
-	if p.Sees(m.Backup.Job) {
-		m.Warnings = view.RestoredPasswords(s, api.NamespaceOf(m.Backup.Job), m.Volume.Name, lastUsed)
-		m.Warnings = append(m.Warnings, view.RestoredUnused(s, m)...)
-	}
-	return m
+	return c.in.LastWrite
 }
 
 // findSpare returns the one copy whose ID has the prefix.
@@ -159,19 +155,31 @@ func (s *Service) RecoverVolume(ctx context.Context, name string, r api.VolumeRe
 	}
 	isThis := func(m *api.VolumeMove) bool { return m.Backup != nil && m.Backup.ID == spare.id }
 	if m := spare.in.Move; m != nil && isThis(m) {
-		return spare.answer(p, snapshot, m), nil
+		return view.FilterMove(p, m), nil
 	}
 	if !s.dispatcher.Reaches(snapshot.Node(spare.in.NodeID)) {
 		return nil, api.Errorf(api.CodeConflict, "copy %.8s is on node %[2]s, which is not ready: see 'cube node status %[2]s'", spare.id, spare.in.NodeName)
 	}
 	c := s.planRecovery(snapshot, spare, from)
 	c.Backup.Replace, c.Backup.NoUndo = w.Consent.CoversVolume(name), r.NoUndo
-	w = auditlog.About(w, name, auditlog.Fields("copy", spare.id, "node", spare.in.NodeName, "no-undo", r.NoUndo))
-	m, err := s.startMove(p, c, w, isThis)
+	relocation, err := CheckRestore(p, snapshot, c)
 	if err != nil {
 		return nil, err
 	}
-	return spare.answer(p, snapshot, m), nil
+	warnings := view.RestoreWarnings(p, snapshot, c, relocation, spare.lastUsed())
+	w = auditlog.About(w, name, auditlog.Fields("copy", spare.id, "node", spare.in.NodeName, "no-undo", r.NoUndo))
+	return s.startRestore(p, c, w, isThis, warnings)
+}
+
+// startRestore is startMove with warnings, which go into the result or into the refusal that asks for consent.
+func (s *Service) startRestore(p *api.Permissions, c *fsm.RestoreVolume, w api.WriteMeta,
+	matches func(*api.VolumeMove) bool, warnings []api.Problem) (*api.VolumeMove, error) {
+	m, err := s.startMove(p, c, w, matches)
+	if err != nil {
+		return nil, wording.WithWarnings(err, warnings)
+	}
+	m.Warnings = warnings
+	return m, nil
 }
 
 func (s *Service) planRecovery(snapshot *fsm.Snapshot, spare spareCopy, from *api.VolumeView) *fsm.RestoreVolume {

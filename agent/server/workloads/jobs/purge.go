@@ -50,7 +50,7 @@ func (s *Service) PurgeJob(_ context.Context, name string, w api.WriteMeta) erro
 		return err
 	}
 	if s.replica.Snapshot().Job(name) != nil {
-		return api.Errorf(api.CodeConflict, "job %.80q may still have instances on nodes that are down. Try again once those nodes reconnect, or run 'cube node remove' first", name)
+		return api.Errorf(api.CodeConflict, "job %.80q may still have instances on nodes that are down. Try again once those nodes reconnect, or first recover from their loss: see 'cube status'", name)
 	}
 	// The state machine skips child jobs that are still stopping. The retention loop deletes those later.
 	children := append(snapshot.Launches().Children(name), snapshot.Launches().OneOffs(name)...)
