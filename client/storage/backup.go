@@ -88,13 +88,25 @@ func (s *Service) RestoreVolume(ctx context.Context, o rpc.RestoreOrder, reposit
 		if err == nil && o.Log != nil {
 			log := rpc.OpenLog(ctx, repository)
 			defer log.Close()
-			err = o.Log.AddToDirectory(dir, log)
+			err = o.Log.AddToDirectory(dir, io.TeeReader(log, &progressWriter{o.Size - o.Log.Size(), progress}))
 		}
 		if ctx.Err() != nil {
 			return io.ErrUnexpectedEOF
 		}
 		return err
 	})
+}
+
+// progressWriter counts bytes.
+type progressWriter struct {
+	written int64
+	report  func(int64)
+}
+
+func (w *progressWriter) Write(p []byte) (int, error) {
+	w.written += int64(len(p))
+	w.report(w.written)
+	return len(p), nil
 }
 
 // importVolume restores a volume from a user's archive.

@@ -130,7 +130,7 @@ func (f *fileBackup) pausedPass(ctx context.Context, run *restic.Backup, parent 
 }
 
 func (b Backup) pass(stage api.VolumeBackupStage) restic.Pass {
-	exclude := []string{lostAndFound, restoreDir}
+	exclude := append([]string{lostAndFound, restoreDir}, b.Order.Exclude...)
 	return restic.Pass{Exclude: exclude, Progress: func(copied, total int64) {
 		b.Progress(api.VolumeBackupProgress{Stage: stage, Copied: copied, Total: total})
 	}}

@@ -154,22 +154,3 @@ func dataOffset(record []byte) int {
 	}
 	return len(record)
 }
-
-// SystemOf returns the system identifier in the file global/pg_control, or 0 if the file is too short.
-func SystemOf(control []byte) uint64 {
-	if len(control) < 8 {
-		return 0
-	}
-	return binary.LittleEndian.Uint64(control)
-}
-
-// WillReplay reports whether the file global/pg_control is that of the given database while it was running. After a
-// clean shutdown, PostgreSQL would ignore any further log.
-func WillReplay(control []byte, system uint64) bool {
-	const stateAt = 16 // offset of the database's state, which has four bytes
-	const inProduction = 6
-	if len(control) < stateAt+4 || SystemOf(control) != system {
-		return false
-	}
-	return binary.LittleEndian.Uint32(control[stateAt:]) == inProduction
-}

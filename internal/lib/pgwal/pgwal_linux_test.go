@@ -88,39 +88,56 @@ func pack(dir string) io.Reader {
 
 func TestAdd(t *testing.T) {
 	const size, first = 1 << 20, 1<<32 - 1<<20
-	const current, missing, recycled = "d/pg_wal/000000010000000000000FFF", "d/pg_wal/000000010000000100000000",
-		"d/pg_wal/000000010000000100000001"
+	const one, two = "d/pg_wal/000000010000000000000FFF", "d/pg_wal/000000010000000100000000"
 	repeat := strings.Repeat
-	base := map[string]string{"d/pg_replslot/theirs/state": "s", recycled: repeat("o", size),
-		current: repeat("n", PageSize+800) + repeat("\x00", size-PageSize-800)}
+	base := map[string]string{"d/pg_wal/00000002.history": "h"}
 	for name, c := range map[string]struct {
-		end     LSN
-		changed map[string]string
+		start, end LSN
+		added      map[string]string
 	}{
-		"no log":                 {PageSize, nil},
-		"less than the base has": {PageSize + 80, nil},
-		"into a recycled segment": {2*size + 80, map[string]string{current: repeat("n", size),
-			missing:  repeat("n", size),
-			recycled: repeat("n", 80) + repeat("\x00", PageSize-80) + repeat("o", size-PageSize)}},
+		"a whole segment": {0, size, map[string]string{one: repeat("n", size)}},
+		"parts of two": {PageSize, size + 80, map[string]string{
+			one: repeat("\x00", PageSize) + repeat("n", size-PageSize),
+			two: repeat("n", 80) + repeat("\x00", size-80)}},
 	} {
-		dir, files := t.TempDir(), fstest.MapFS{"d/pg_replslot/" + SlotPrefix + "1/state": {}}
+		dir, files := t.TempDir(), fstest.MapFS{}
 		for name, content := range base {
 			files[name] = &fstest.MapFile{Data: []byte(content)}
 		}
-		s, log := Span{Layout{"d", 1, size}, first + PageSize, first + c.end}, repeat("n", int(c.end-PageSize))
+		s := Span{Layout{"d", 1, size}, "label", first + c.start, first + c.end}
+		log := repeat("n", int(s.Size()))
 		var archive bytes.Buffer
-		if err := errors.Join(os.CopyFS(dir, files), s.AddToArchive(&archive, pack(dir), strings.NewReader(log)),
-			s.AddToDirectory(dir, strings.NewReader(log))); err != nil {
+		if err := errors.Join(os.CopyFS(dir, files), s.AddToArchive(&archive, pack(dir), strings.NewReader(log+"x")),
+			s.AddToDirectory(dir, strings.NewReader(log+"x"))); err != nil {
 			t.Fatal(err)
 		}
 		want := maps.Clone(base)
-		maps.Copy(want, c.changed)
+		maps.Copy(want, c.added)
+		want["d/backup_label"] = "label"
 		if !maps.Equal(filesOf(&archive), want) || !maps.Equal(filesOf(pack(dir)), want) {
 			t.Errorf("%s: the archive or the directory has the wrong files", name)
 		}
 		s.End += 8
-		if s.AddToDirectory(dir, strings.NewReader(log)) != io.ErrUnexpectedEOF {
+		if s.AddToDirectory(dir, strings.NewReader(log)) != io.ErrUnexpectedEOF ||
+			s.AddToArchive(io.Discard, pack(dir), strings.NewReader(log)) != io.ErrUnexpectedEOF {
 			t.Errorf("%s: a short log went unnoticed", name)
+		}
+	}
+}
+
+// The files are from initdb of two versions, without their final zeros. pg_controldata has printed the values.
+func TestParseControl(t *testing.T) {
+	for version, want := range map[string]Control{
+		"13": {7727080029962040681, 0x154E270},
+		"18": {7727080032494294395, 0x1765D28},
+	} {
+		file := append(must(os.ReadFile("testdata/pg_control."+version)), make([]byte, PageSize)...)
+		if got, ok := ParseControl(file); !ok || got != want {
+			t.Errorf("version %s: got %+v, %v", version, got, ok)
+		}
+		file[100]++
+		if _, ok := ParseControl(file); ok {
+			t.Errorf("version %s: a torn file went unnoticed", version)
 		}
 	}
 }
@@ -132,7 +149,7 @@ func TestAddFollowsNoLinkOutOfTheVolume(t *testing.T) {
 		must(0, errors.Join(os.CopyFS(host, fstest.MapFS{segment: {Data: []byte("secret")}}),
 			os.MkdirAll(filepath.Join(volume, filepath.Dir(link)), 0o700),
 			os.Symlink(filepath.Join(host, link), filepath.Join(volume, link))))
-		_ = Span{Layout{"d", 1, 1 << 20}, 0, 1}.AddToDirectory(volume, strings.NewReader("x"))
+		_ = Span{Layout{"d", 1, 1 << 20}, "label", 0, 1}.AddToDirectory(volume, strings.NewReader("x"))
 		if got := string(must(os.ReadFile(filepath.Join(host, segment)))); got != "secret" {
 			t.Errorf("a link at %s has changed the host's file", link)
 		}

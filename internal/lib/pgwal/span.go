@@ -1,12 +1,13 @@
-// Package pgwal adds write-ahead log to a copy of a PostgreSQL database, and finds a moment in that log.
+// Package pgwal completes a base backup of a PostgreSQL database with its label and its write-ahead log, and finds a
+// moment in that log.
 //
-// A copy of a paused database looks as if it had crashed. At its next start, PostgreSQL replays whatever it finds in
-// pg_wal, and only then accepts clients. So a restore needs no recovery settings: it ends the log at the right byte.
+// At its next start, PostgreSQL replays whatever it finds in pg_wal from the label's position on, and only then accepts
+// clients. So a restore needs no recovery settings: it ends the log at the right byte. If that is before the end of the
+// backup, PostgreSQL refuses to start.
 package pgwal
 
 import (
 	"archive/tar"
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -17,7 +18,7 @@ import (
 const (
 	// PageSize is the only wal_block_size that is supported, in bytes.
 	PageSize = 8192
-	// SlotPrefix starts the names of Cube's replication slots. A restored database loses them.
+	// SlotPrefix starts the names of Cube's replication slots.
 	SlotPrefix = "cube_backup_"
 )
 
@@ -43,126 +44,109 @@ type Layout struct {
 	SegmentSize LSN // a power of two between 1 MiB and 1 GiB
 }
 
-// Span is a part of a database's log. Start is the start of a page, and End is not included.
+// LeftOut returns patterns for the files that a base backup must not have, relative to the data directory. See "Making
+// a Base Backup Using the Low Level API" in PostgreSQL's manual.
+//
+// Without its label, PostgreSQL would take the copy for a crashed database, and might start with corrupt data. Without
+// segments it can't, so the files alone are safe in the hands of somebody who doesn't know that.
+func LeftOut() []string {
+	const segment = "????????????????????????" // The files with the timelines' history stay.
+	return []string{"pg_wal/" + segment, "pg_wal/archive_status/*", "pg_replslot/*", "base/pgsql_tmp",
+		"postmaster.pid", labelFile, "tablespace_map"}
+}
+
+const labelFile = "backup_label"
+
+// Span is what the files of a base backup need to start: its label, and a part of the log. Start is the start of a
+// page, and End is not included.
 type Span struct {
 	Layout
+	Label      string
 	Start, End LSN
 }
 
-func (l Layout) logDirectory() string  { return path.Join(l.Directory, "pg_wal") }
-func (l Layout) slotDirectory() string { return path.Join(l.Directory, "pg_replslot") }
+// Size returns the length of the log in bytes.
+func (s Span) Size() int64 { return int64(s.End - s.Start) }
+
+func (l Layout) logDirectory() string { return path.Join(l.Directory, "pg_wal") }
 
 func (l Layout) segmentFile(at LSN) string {
 	return fmt.Sprintf("%s/%08X%08X%08X", l.logDirectory(), l.Timeline, uint32(at>>32),
 		uint32(at)/uint32(l.SegmentSize))
 }
 
-func (s Span) firstSegment() LSN {
-	if s.Start == s.End {
-		return s.End
-	}
-	return s.Start - s.Start%s.SegmentSize
-}
-
-// writeSegment writes the segment that starts at a position. Outside the span, it has the bytes of the copy's own file.
-func (s Span) writeSegment(w io.Writer, segment LSN, own, log io.Reader) error {
-	page, added := make([]byte, PageSize), make([]byte, PageSize)
-	for at := segment; at < segment+s.SegmentSize; at += PageSize {
-		clear(page)
-		if _, err := io.ReadFull(own, page); err != nil && err != io.EOF {
-			return fmt.Errorf("failed to read %s: %v", s.segmentFile(segment), err)
-		}
-		if at >= s.Start && at < s.End {
-			added := added[:min(PageSize, s.End-at)]
-			if _, err := io.ReadFull(log, added); err == io.EOF {
-				return io.ErrUnexpectedEOF
-			} else if err != nil {
-				return err
-			}
-			// If the copy's page starts with the log's bytes, keep it: it may have more of the last page than the log.
-			// Otherwise, its content is from a recycled segment, so replace all of it.
-			if !bytes.HasPrefix(page, added) {
-				n := copy(page, added)
-				clear(page[n:])
-			}
-		}
-		if _, err := w.Write(page); err != nil {
-			return err
+// addFiles passes the label and each segment to add. The label is first, so that an incomplete result never starts.
+func (s Span) addFiles(log io.Reader, add func(name string, size int64, content io.Reader) error) error {
+	err := add(path.Join(s.Directory, labelFile), int64(len(s.Label)), strings.NewReader(s.Label))
+	for at := s.Start - s.Start%s.SegmentSize; at < s.End && err == nil; at += s.SegmentSize {
+		from, to := max(at, s.Start), min(at+s.SegmentSize, s.End)
+		part := &io.LimitedReader{R: log, N: int64(to - from)}
+		content := io.MultiReader(io.LimitReader(zeros{}, int64(from-at)), part, zeros{})
+		err = add(s.segmentFile(at), int64(s.SegmentSize), io.LimitReader(content, int64(s.SegmentSize)))
+		if err == nil && part.N > 0 {
+			err = io.ErrUnexpectedEOF
 		}
 	}
-	return nil
+	return err
 }
 
-// AddToArchive copies the tar archive of a volume, whose entries are sorted, and adds the span's bytes from log.
+type zeros struct{}
+
+func (zeros) Read(p []byte) (int, error) {
+	clear(p)
+	return len(p), nil
+}
+
+var errNoLogDirectory = errors.New("the backup has no directory pg_wal")
+
+// AddToArchive copies the tar archive of a volume, and adds the label and the span's bytes from log.
 func (s Span) AddToArchive(w io.Writer, volume, log io.Reader) error {
+	out := tar.NewWriter(w)
+	d, err := s.copyArchive(out, volume)
+	if err != nil {
+		return err
+	}
+	err = s.addFiles(log, func(name string, size int64, content io.Reader) error {
+		err := out.WriteHeader(&tar.Header{Name: name, Size: size, Mode: d.Mode & 0o660, Uid: d.Uid, Gid: d.Gid,
+			Uname: d.Uname, Gname: d.Gname, ModTime: d.ModTime})
+		if err == nil {
+			_, err = io.Copy(out, content)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return out.Close()
+}
+
+// copyArchive returns the header of pg_wal.
+func (s Span) copyArchive(out *tar.Writer, volume io.Reader) (directory *tar.Header, _ error) {
 	in := tar.NewReader(volume)
-	out := &archiveWriter{Span: s, tar: tar.NewWriter(w), log: log, next: s.firstSegment()}
 	for {
 		h, err := in.Next()
 		if err == io.EOF {
 			break
 		}
-		if err == nil {
-			err = out.add(h, in)
-		}
 		if err != nil {
-			return err
+			return nil, err
+		}
+		if path.Join(".", h.Name) == s.logDirectory() && h.Typeflag == tar.TypeDir {
+			directory = h
+		}
+		if err := out.WriteHeader(h); err != nil {
+			return nil, err
+		}
+		if _, err := io.Copy(out, in); err != nil {
+			return nil, err
 		}
 	}
 	// The source reports its failure after the end of the archive.
-	_, err := io.Copy(io.Discard, volume)
-	for err == nil && out.next < s.End {
-		err = out.addSegment(bytes.NewReader(nil))
+	if _, err := io.Copy(io.Discard, volume); err != nil {
+		return nil, err
 	}
-	if err != nil {
-		return err
+	if directory == nil {
+		return nil, errNoLogDirectory
 	}
-	return out.tar.Close()
-}
-
-type archiveWriter struct {
-	Span
-	tar       *tar.Writer
-	log       io.Reader
-	next      LSN         // the first segment that has not been written
-	directory *tar.Header // of pg_wal
-}
-
-func (a *archiveWriter) add(h *tar.Header, content io.Reader) error {
-	name := path.Join(".", h.Name)
-	switch {
-	case strings.HasPrefix(name, a.slotDirectory()+"/"+SlotPrefix):
-		return nil
-	case name == a.logDirectory() && h.Typeflag == tar.TypeDir:
-		a.directory = h
-	}
-	for path.Dir(name) == a.logDirectory() && a.next < a.End && a.segmentFile(a.next) <= name {
-		if a.segmentFile(a.next) == name {
-			return a.addSegment(content)
-		}
-		if err := a.addSegment(bytes.NewReader(nil)); err != nil {
-			return err
-		}
-	}
-	if err := a.tar.WriteHeader(h); err != nil {
-		return err
-	}
-	_, err := io.Copy(a.tar, content)
-	return err
-}
-
-var errNoLogDirectory = errors.New("the backup has no directory pg_wal")
-
-func (a *archiveWriter) addSegment(own io.Reader) error {
-	d, segment := a.directory, a.next
-	if d == nil {
-		return errNoLogDirectory
-	}
-	a.next += a.SegmentSize
-	err := a.tar.WriteHeader(&tar.Header{Name: a.segmentFile(segment), Size: int64(a.SegmentSize), Mode: d.Mode & 0o660,
-		Uid: d.Uid, Gid: d.Gid, Uname: d.Uname, Gname: d.Gname, ModTime: d.ModTime})
-	if err != nil {
-		return err
-	}
-	return a.writeSegment(a.tar, segment, own, a.log)
+	return directory, nil
 }

@@ -31,7 +31,7 @@ type Pass struct {
 	// Parent is the snapshot to take files from if their size, times and inode are the same. Without one, or if it is
 	// gone, all files are read.
 	Parent  string
-	Exclude []string // names in the directory itself
+	Exclude []string // patterns as for filepath.Match, relative to the directory
 	// Changing allows files to vanish during the pass.
 	Changing bool
 	// Before is called once restic has started, derived its key and taken its lock, and before it looks at any file.
@@ -114,11 +114,15 @@ func (b *Backup) Run(ctx context.Context, p Pass) (Summary, error) {
 			args[0] = "--parent=" + p.Parent
 		}
 	}
-	literal := strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`)
-	for _, name := range p.Exclude {
-		args = append(args, "--exclude="+literal.Replace(filepath.Join(b.session.dir, name)))
+	for _, pattern := range p.Exclude {
+		args = append(args, "--exclude="+filepath.Join(Literal(b.session.dir), pattern))
 	}
 	return b.run(ctx, p, nil, args...)
+}
+
+// Literal returns the pattern that only matches the given path.
+func Literal(path string) string {
+	return strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`).Replace(path)
 }
 
 // message is a line of restic's JSON output.

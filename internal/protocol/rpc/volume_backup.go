@@ -16,6 +16,7 @@ type BackupOrder struct {
 	Policy   api.VolumeBackupPolicy
 	// Together names the volumes that are copied in one pause, including this one. Each of them gets an order of its own.
 	Together JointBackup `json:",omitzero"`
+	Exclude  []string    // see restic.Pass
 	// Allocation is the instance that runs Policy.Command.
 	Allocation api.ID
 	// These are the Snapshot, Flushed and Finished of the repository's latest good backup. Without them, the node
@@ -55,7 +56,7 @@ type RestoreOrder struct {
 	Trashed  string             // the ID of a copy in the node's trash, in place of the fields below
 	Password string
 	Snapshot string
-	Size     int64 // see BackupResult
+	Size     int64 // see BackupResult; it includes Log
 	Root     VolumeRoot
 	// Log is what the node adds to a PostgreSQL database in the snapshot. It gets the bytes with OpenLog.
 	Log *pgwal.Span `json:",omitempty"`

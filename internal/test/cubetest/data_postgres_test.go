@@ -9,6 +9,7 @@ import (
 	"hash/crc32"
 	"io/fs"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -25,9 +26,11 @@ import (
 const (
 	segmentSize = 1 << 20 // The log begins at this position, and never fills its segment.
 	segmentFile = "pg_wal/000000010000000000000001"
-	pageHeader  = 24
-	recordSize  = 64
-	rowInRecord = 34 // after the header, a tag, a length and the time
+	// liveSegmentFile stands for the log of a database that has run in the directory.
+	liveSegmentFile = "pg_wal/000000010000000000000000"
+	pageHeader      = 24
+	recordSize      = 64
+	rowInRecord     = 34 // after the header, a tag, a length and the time
 )
 
 func recordOffset(row int) int {
@@ -53,27 +56,46 @@ func logOf(rows []string) []byte {
 // systemOf changes when a database starts over.
 func systemOf(rows []string) uint64 { return uint64(crc32.ChecksumIEEE([]byte(rows[0]))) }
 
-// replayLog adds the rows that a restore has left in the log.
+// replayLog adds the rows that a restore has left in the log. It fails where PostgreSQL would refuse to start.
 func (p *program) replayLog() error {
-	log, err := p.dir.ReadFile(segmentFile)
+	label, err := p.dir.ReadFile("backup_label")
 	if errors.Is(err, fs.ErrNotExist) {
+		_, noDatabase := p.dir.Stat("global/pg_control")
+		_, noLog := p.dir.Stat(liveSegmentFile)
+		if noDatabase == nil && noLog != nil {
+			p.driver.programs.dataModel.fail("%s starts on a base without its label and its log", p.place)
+		}
 		return nil
+	}
+	log, err := p.dir.ReadFile(segmentFile)
+	if err != nil {
+		return err
 	}
 	for i := len(p.rows()); err == nil && log[recordOffset(i)] != 0; i++ {
 		err = p.add(string(bytes.TrimRight(log[recordOffset(i):][rowInRecord:recordSize], "\x00")))
 	}
-	return errors.Join(err, p.dir.Remove(segmentFile))
+	if lastRow := string(label); !slices.Contains(p.rows(), lastRow) {
+		p.driver.programs.dataModel.fail("the log of %s ends before its base, which has %s", p.place, lastRow)
+	}
+	return errors.Join(err, p.dir.Remove(segmentFile), p.dir.Remove("backup_label"))
 }
 
-func (p *program) writeControlFile() error {
-	for _, dir := range []string{"global", "pg_wal", "pg_replslot"} {
+// checkpoint writes the files that every database has.
+func (p *program) checkpoint() error {
+	for _, dir := range []string{"global", "pg_wal"} {
 		if err := p.dir.MkdirAll(dir, 0o700); err != nil {
 			return err
 		}
 	}
-	control := []byte{16: 6, 19: 0} // in production
-	binary.LittleEndian.PutUint64(control, systemOf(p.rows()))
-	return p.dir.WriteFile("global/pg_control", control, 0o600)
+	le, control := binary.LittleEndian, make([]byte, 40)
+	le.PutUint64(control, systemOf(p.rows()))
+	le.PutUint64(control[32:], uint64(endOf(p.rows())))
+	control = le.AppendUint32(control, crc32.Checksum(control, crc32.MakeTable(crc32.Castagnoli)))
+	return errors.Join(p.dir.WriteFile("global/pg_control", control, 0o600), p.dir.WriteFile(liveSegmentFile, nil, 0o600))
+}
+
+func endOf(rows []string) pgwal.LSN {
+	return pgwal.LSN(segmentSize + recordOffset(len(rows)-1) + recordSize)
 }
 
 type portConn struct{ net.Conn }
@@ -89,16 +111,16 @@ func (d programDriver) DialPort(_ context.Context, h driver.Handle, _ uint16) (n
 	return portConn{near}, nil
 }
 
-// rowsOf returns nil if the instance runs no database.
-func (d programDriver) rowsOf(h driver.Handle) []string {
+// database returns nil if the instance runs none.
+func (d programDriver) database(h driver.Handle) (_ *program, rows []string) {
 	d.programs.mu.Lock()
 	defer d.programs.mu.Unlock()
 	for _, p := range d.programs.alive() {
 		if p.handle == h && p.place.machine == d.machine && p.postgres {
-			return p.rows()
+			return p, p.rows()
 		}
 	}
-	return nil
+	return nil, nil
 }
 
 func (d programDriver) servePostgres(h driver.Handle, wire *pgproto3.Backend) {
@@ -108,6 +130,7 @@ func (d programDriver) servePostgres(h driver.Handle, wire *pgproto3.Backend) {
 	ready := &pgproto3.ReadyForQuery{TxStatus: 'I'}
 	wire.Send(&pgproto3.AuthenticationOk{})
 	wire.Send(ready)
+	connected, _ := d.database(h)
 	for wire.Flush() == nil {
 		message, err := wire.Receive()
 		if err != nil {
@@ -117,8 +140,12 @@ func (d programDriver) servePostgres(h driver.Handle, wire *pgproto3.Backend) {
 		case *pgproto3.CopyDone:
 			wire.Send(ready)
 		case *pgproto3.Query:
-			rows := d.rowsOf(h)
-			if len(rows) == 0 && m.String != "SELECT" { // That is all that a rehearsal is asked.
+			p, rows := d.database(h)
+			ended := p != connected || len(rows) == 0
+			if ended && m.String != "SELECT" { // That is all that a rehearsal is asked.
+				return
+			}
+			if strings.Contains(m.String, "pg_backup_start") && p.checkpoint() != nil {
 				return
 			}
 			if _, position, streams := strings.Cut(m.String, " PHYSICAL "); streams {
@@ -142,7 +169,13 @@ func logFrom(position string, rows []string) *pgproto3.CopyData {
 func answerTo(query string, rows []string) string {
 	switch {
 	case query == "IDENTIFY_SYSTEM":
-		return fmt.Sprintf("%d 1 %s", systemOf(rows), pgwal.LSN(segmentSize+len(logOf(rows))))
+		return fmt.Sprintf("%d 1 %s", systemOf(rows), endOf(rows))
+	case strings.Contains(query, "set_config"):
+		return "t"
+	case strings.Contains(query, "pg_backup_start"):
+		return fmt.Sprintf("%d", endOf(rows).Page())
+	case strings.Contains(query, "pg_backup_stop"): // The label names the last row.
+		return fmt.Sprintf("%d %s f", endOf(rows), rows[len(rows)-1])
 	case strings.Contains(query, "server_version_num"):
 		return "f t f t f f f f"
 	case strings.Contains(query, "data_directory"):

@@ -138,7 +138,7 @@ func (ps *programs) start(p *program, dir string) (err error) {
 	}
 	ps.write(p)
 	if p.postgres {
-		return p.writeControlFile()
+		return p.checkpoint()
 	}
 	return nil
 }

@@ -66,7 +66,7 @@ func (r resticTwin) Run(ctx context.Context, send restic.Request, dir string, ar
 		_, err := send(ctx, http.MethodPost, "config", []byte("twin"))
 		return err
 	case args[0] == "backup":
-		return r.backUp(ctx, send, dir, out)
+		return r.backUp(ctx, send, dir, args, out)
 	case args[0] == "dump":
 		files, err := r.read(ctx, send, args[last-1])
 		if err != nil {
@@ -92,7 +92,7 @@ func (r resticTwin) Run(ctx context.Context, send restic.Request, dir string, ar
 	return fmt.Errorf("the twin of restic doesn't know %q", args)
 }
 
-func (resticTwin) backUp(ctx context.Context, send restic.Request, dir string, out io.Writer) error {
+func (resticTwin) backUp(ctx context.Context, send restic.Request, dir string, args []string, out io.Writer) error {
 	if _, err := send(ctx, http.MethodGet, "index/", nil); err != nil {
 		return err
 	}
@@ -100,6 +100,11 @@ func (resticTwin) backUp(ctx context.Context, send restic.Request, dir string, o
 	err := fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || name == "." {
 			return err
+		}
+		for _, arg := range args {
+			if excluded, _ := filepath.Match(arg, "--exclude="+filepath.Join(dir, name)); excluded && !entry.IsDir() {
+				return nil
+			}
 		}
 		files[name] = &fstest.MapFile{Mode: entry.Type()}
 		if entry.IsDir() {

@@ -145,7 +145,12 @@ func retained(backups []*manifest, keep int, now time.Time) []*manifest {
 	for _, dump := range []bool{false, true} {
 		good := where(backups, func(m *manifest) bool { return m.Dump == dump })
 		kept = append(kept, beforeShrinking(good, keep)...)
-		kept = append(kept, good[:min(keep, len(good))]...)
+		newest := good[:min(keep, len(good))]
+		kept = append(kept, newest...)
+		// A base lacks the log that a backup after a stop has. So that one seems to be before a shrinking, and must not
+		// take the place of a base that really is.
+		newestBases := max(len(where(newest, (*manifest).isBase)), 1)
+		kept = append(kept, beforeShrinking(where(good, (*manifest).isBase), newestBases)...)
 	}
 	return where(backups, func(m *manifest) bool { return m.Expires.After(now) || slices.Contains(kept, m) })
 }

@@ -17,17 +17,15 @@ import (
 	"cube/internal/lib/pgwal"
 	"cube/internal/lib/restic"
 	"cube/internal/lib/share"
-	"cube/internal/lib/signal"
 )
 
 // logBase is the part of a manifest that lets a restore add the database's log.
 type logBase struct {
-	Archive string // NAMESPACE/VOLUME/HISTORY-SYSTEM-TIMELINE-GENERATION
-	pgwal.Layout
-	System uint64
-	// The database's log was at Start or later when it was paused, and at End at the time Complete, after the pause.
-	Start, End pgwal.LSN
-	Complete   time.Time
+	Archive string // NAMESPACE/VOLUME/HISTORY-SYSTEM-TIMELINE-GENERATION; it continues the log from End on
+	System  uint64
+	// Span is the least that the files need to start. Its bytes are in the base's own archive; see ownLog.
+	pgwal.Span
+	Complete time.Time // every commit before End is from this moment or earlier
 }
 
 func (b *logBase) identity() string { return fmt.Sprintf("%d-%d-", b.System, b.Timeline) }
@@ -55,79 +53,54 @@ func (s *Service) logPool(to string) *share.ByRoot {
 	return pool.(*share.ByRoot)
 }
 
-// logPosition returns where a database's log is now. It waits up to logPatience for a database that is starting.
-func (r *run) logPosition(ctx context.Context) (logBase, error) {
-	asked, deadline := r.now(), time.Now().Add(logPatience)
-	last := failure("the database does not respond")
-	woken := false
-	for ctx.Err() == nil && time.Now().Before(deadline) {
-		f := r.follower()
-		if f == nil && r.now().Sub(asked) > 3*passInterval { // The loop would have started one by now.
-			return logBase{}, errVolumeChanged()
-		}
-		if f == nil {
-			signal.Pause(ctx, passInterval/4)
-			continue
-		}
-		finished := f.rounds.Wait()
-		f.mu.Lock()
-		round := f.last
-		f.mu.Unlock()
-		if !round.started.Before(asked) {
-			last = round.err
-			if last == nil || walarchive.IsRefusal(last) || errors.Is(last, errNotRunning) {
-				return round.base, last
-			}
-		}
-		if !woken {
-			f.checkAsked.Store(true)
-			f.triggerRound()
-			woken = true
-		}
-		signal.Wait(ctx, finished, time.Now().Add(passInterval))
+// ownLog names the archive with the log that was written while a base was copied. The continuous archive had it first,
+// but that is trimmed and can break. A base must stay restorable for as long as it is kept.
+func (m *manifest) ownLog() string { return fmt.Sprintf("%s.%.8s", m.Log.Archive, m.ID) }
+
+// openOwnLog returns an error that wraps backup.ErrDamaged if a piece is missing.
+func (m *manifest) openOwnLog(ctx context.Context) (walarchive.Index, error) {
+	x, err := m.repository.archive(m.ownLog()).List(ctx)
+	if end, _, _ := x.Reach(m.Log.Start); err == nil && end < m.Log.End {
+		err = m.ownLogError(&walarchive.BrokenError{At: end})
 	}
-	return logBase{}, last
+	return x, err
 }
 
-// beginBase notes where the log is before a backup. Call finish afterward: it makes the backup a base, or sets
-// r.logError. The backup is good either way. system is 0 if the database has not answered.
-func (r *run) beginBase(ctx context.Context, from *source) (system uint64, finish func(*manifest)) {
-	ownerRuns := from.active && !from.lent
-	if from.policy.Continuous == "" || !ownerRuns {
-		return 0, func(*manifest) {}
+// ownLogError turns a break in a base's own log into damage of the backup.
+func (m *manifest) ownLogError(err error) error {
+	if broken, ok := errors.AsType[*walarchive.BrokenError](err); ok {
+		return failure("%w: backup %.8s can't start, because %v", backup.ErrDamaged, m.ID, broken)
 	}
-	before, err := r.logPosition(ctx)
-	return before.System, func(m *manifest) {
-		r.logError = err
+	return err
+}
+
+// checkOwnLogs is like checkLog for the own logs of the bases among some backups.
+func checkOwnLogs(ctx context.Context, backups []*manifest, part, parts int) error {
+	for _, m := range where(backups, (*manifest).isBase) {
+		x, err := m.openOwnLog(ctx)
 		if err == nil {
-			m.Log, r.logError = r.finishBase(ctx, m, before)
+			err = x.Check(ctx, m.Log.Start, part, parts)
+		}
+		if err != nil {
+			return m.ownLogError(err)
 		}
 	}
+	return nil
 }
 
-func (r *run) finishBase(ctx context.Context, m *manifest, before logBase) (*logBase, error) {
-	b, err := r.logPosition(ctx)
-	if err != nil {
-		return nil, err
-	}
-	b.Start = before.End.Page()
-	control, err := m.readControl(ctx, b.Directory)
-	if err != nil {
-		return nil, err
-	}
-	if b.Archive != before.Archive || !pgwal.WillReplay(control, b.System) {
-		return nil, failure("the database or its log was interrupted during the backup: try again")
-	}
-	return &b, nil
-}
+func (m *manifest) isBase() bool { return m.Log != nil }
 
-// readControl returns the file pg_control of the database in a directory of the backup.
-func (m *manifest) readControl(ctx context.Context, directory string) ([]byte, error) {
-	var control controlFile
+// readControl reads the file pg_control of the database in a directory of the backup.
+func (m *manifest) readControl(ctx context.Context, directory string) (pgwal.Control, error) {
+	var file controlFile
 	err := m.repository.run(ctx, backup.ReadOnly, func(p restic.Repository, ctx context.Context) error {
-		return p.Dump(ctx, m.ID, path.Join(directory, "global/pg_control"), &control)
+		return p.Dump(ctx, m.ID, path.Join(directory, "global/pg_control"), &file)
 	})
-	return control.content.Bytes(), err
+	control, intact := pgwal.ParseControl(file.content.Bytes())
+	if err == nil && !intact {
+		err = failure("PostgreSQL wrote to pg_control just as it was copied: try again")
+	}
+	return control, err
 }
 
 // controlFile takes the content of pg_control, which a tenant could make as large as it likes.
@@ -140,7 +113,7 @@ func (c *controlFile) Write(p []byte) (int, error) {
 	return c.content.Write(p)
 }
 
-// baseDue reports whether a working log needs a base backup before the next scheduled backup. Each backup pauses the
+// baseDue reports whether a working log needs a base backup before the next scheduled backup. Each backup reads the
 // database, so a log that keeps breaking gets them less and less often.
 func (s *Service) baseDue(v fsm.BackedUpVolume, from *source, row fsm.VolumeStore) bool {
 	f := s.follower(logKeyOf(v, row.To))
@@ -206,6 +179,13 @@ func archivesOf(backups []*manifest) (names []string) {
 	return names
 }
 
+func ownLogsOf(backups []*manifest) (names []string) {
+	for _, m := range where(backups, (*manifest).isBase) {
+		names = append(names, m.ownLog())
+	}
+	return names
+}
+
 func (r *run) logBases() fsm.LogBases {
 	present := where(r.backups, func(m *manifest) bool {
 		return m.hasPresentData(r.volume) && !m.Damaged
@@ -233,7 +213,7 @@ func (r *run) checkLog(ctx context.Context, name string, part, parts int) error 
 	}
 	x, err := r.store.archive(name).List(ctx)
 	if err == nil {
-		err = x.Check(ctx, base.Log.Start, part, parts)
+		err = x.Check(ctx, base.Log.End.Page(), part, parts)
 	}
 	if f := r.follower(); f != nil && walarchive.EndsArchive(err) {
 		f.endArchive(name, err)
@@ -247,6 +227,7 @@ func (r *run) trimLogs(ctx context.Context, repo repository, before []*manifest)
 	if len(names) == 0 {
 		return nil
 	}
+	names = append(names, ownLogsOf(before)...)
 	listing, cancel := untilStalled(ctx, listTimeout)
 	defer cancel()
 	files, err := r.store.Files(listing, r.store.path("log", path.Dir(repo.name)))
@@ -257,14 +238,18 @@ func (r *run) trimLogs(ctx context.Context, repo repository, before []*manifest)
 	if r.currentArchive() == "" || slices.ContainsFunc(r.backups, func(m *manifest) bool { return m.Damaged }) {
 		files = nil // A new archive may be starting, or the manifest of a base may be unreadable.
 	}
-	for _, f := range files { // An archive may have ended before it got a base.
+	for _, f := range files { // An archive may have ended before it got a base, or a base may have failed.
 		archive := path.Base(path.Dir(f.Name))
 		name := path.Join(path.Dir(repo.name), archive)
 		if strings.HasPrefix(name, prefix) && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
+	kept := ownLogsOf(r.backups)
 	for _, name := range names {
+		if slices.Contains(kept, name) {
+			continue
+		}
 		x, err := r.store.archive(name).List(ctx)
 		if err != nil {
 			return err
@@ -272,7 +257,7 @@ func (r *run) trimLogs(ctx context.Context, repo repository, before []*manifest)
 		base := oldestBase(r.backups, name, r.now())
 		switch {
 		case base != nil:
-			err = x.Trim(ctx, base.Log.Start)
+			err = x.Trim(ctx, base.Log.End.Page())
 		case name != r.currentArchive():
 			err = x.Delete(ctx)
 		}

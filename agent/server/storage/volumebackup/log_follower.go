@@ -105,7 +105,11 @@ type round struct {
 	started time.Time
 	err     error
 	behind  bool
-	base    logBase // what a backup at this moment would start from; only set without err
+
+	// These are only set without err.
+	database *walarchive.Database
+	base     logBase   // what a backup would start from; End and Complete are where and when the database's log ended
+	stored   pgwal.LSN // the end of the archive
 }
 
 // find returns the data's row, and its source if that asks for continuous backups. ok is false if the data is gone.
@@ -231,7 +235,9 @@ func (f *follower) copy(ctx context.Context, r *round) error {
 		return f.disconnectOnError(err)
 	}
 	d := f.database
-	r.base = logBase{Layout: d.Layout, System: d.System, Complete: f.service.replica.Time().Truncate(time.Millisecond)}
+	r.database = d
+	r.base = logBase{Span: pgwal.Span{Layout: d.Layout}, System: d.System,
+		Complete: f.service.replica.Time().Truncate(time.Millisecond)}
 	r.base.End, err = d.Flushed(ctx)
 	if err != nil {
 		return f.disconnectOnError(err)
@@ -261,6 +267,7 @@ func (f *follower) store(ctx context.Context, to store, prefix string, r *round)
 		if errors.Is(err, walarchive.ErrOtherHistory) {
 			f.noteRollback(b.Archive)
 		}
+		r.stored = f.writer.End()
 		return err
 	}
 	b.Archive = prefix + b.identity() + newRepositoryName("", "", b.Complete)
@@ -269,6 +276,7 @@ func (f *follower) store(ctx context.Context, to store, prefix string, r *round)
 		return err
 	}
 	f.writer = w
+	r.stored = w.End()
 	return f.change(func(l *fsm.VolumeLog) { l.Archive = b.Archive })
 }
 

@@ -69,7 +69,7 @@ func (f found) selectBackup(ctx context.Context, of api.VolumeBackupSelector) (m
 // measureLogs sets LogSince, LogUntil and hole.
 func measureLogs(ctx context.Context, backups []*manifest) (err error) {
 	indexes := map[[2]string]walarchive.Index{}
-	for _, m := range where(backups, func(m *manifest) bool { return m.Log != nil }) {
+	for _, m := range where(backups, (*manifest).isBase) {
 		key := [2]string{m.repository.to, m.Log.Archive}
 		if _, ok := indexes[key]; !ok {
 			indexes[key], err = m.repository.archive(m.Log.Archive).List(ctx)
@@ -77,7 +77,7 @@ func measureLogs(ctx context.Context, backups []*manifest) (err error) {
 				return err
 			}
 		}
-		_, m.LogUntil, m.hole = indexes[key].Reach(m.Log.Start)
+		_, m.LogUntil, m.hole = indexes[key].Reach(m.Log.End.Page())
 		if m.LogUntil.Before(m.Log.Complete) {
 			m.LogUntil = time.Time{}
 		} else {
@@ -121,7 +121,7 @@ func (f found) furthestBase(newest *manifest) *manifest {
 }
 
 // suggest names a backup for the advice in an error message. If the backup has a log, it adds the flag -at, because
-// a restore by ID alone doesn't replay the log.
+// a restore by ID alone only replays the log up to the end of that backup.
 func (f found) suggest(newest *manifest) string {
 	m := f.furthestBase(newest)
 	until := m.LogUntil
@@ -224,51 +224,68 @@ func (m *manifest) replayed(extent api.LogReplay, at time.Time) *manifest {
 type replayLog struct {
 	pgwal.Span
 	base  *manifest
-	index walarchive.Index
+	own   walarchive.Index // up to the end of the base
+	index walarchive.Index // from there on
 
 	mu  sync.Mutex
 	err error // of the first read that failed
 }
 
-// openLog returns nil if the backup is not a base. Without a replay, the span is empty, and only removes the slots.
+// openLog returns nil if the backup is not a base. The log always reaches the end of the base.
 func (m *manifest) openLog(ctx context.Context) (_ *replayLog, err error) {
 	b := m.Log
 	if b == nil {
 		return nil, nil
 	}
-	l := &replayLog{Span: pgwal.Span{Layout: b.Layout, Start: b.Start, End: b.Start}, base: m}
-	if m.replay == "" {
-		return l, nil
+	l := &replayLog{Span: b.Span, base: m}
+	l.own, err = m.openOwnLog(ctx)
+	if err != nil || m.replay == "" {
+		return l, err
 	}
 	l.index, err = m.repository.archive(b.Archive).List(ctx)
 	if err != nil {
 		return nil, err
 	}
-	end, until, err := l.index.Reach(b.Start)
+	end, until, err := l.index.Reach(b.End.Page())
 	switch {
-	case until.Before(m.Time) && !m.Time.Before(b.Complete): // The store had more when the user agreed to the loss.
+	case until.Before(m.Time) && m.Time.After(b.Complete): // The store had more when the user agreed to the loss.
 		err = &walarchive.BrokenError{At: end, Until: until}
 	case m.replay == api.ReplayToTime:
 		end, err = pgwal.Find(l.index.Open(ctx, b.End.Page()), b.End.Page(), m.Time)
-		end = max(end, b.End)
 		if broken, ok := errors.AsType[*walarchive.BrokenError](err); ok && !broken.Until.Before(m.Time) {
 			err = nil
 		} else if errors.Is(err, pgwal.ErrFormat) {
 			err = failure("%w", err)
 		}
 	}
-	l.End = end
+	l.End = max(end, b.End)
 	return l, m.explainBreak(err)
 }
 
 func (l *replayLog) open(ctx context.Context) io.Reader {
-	return stall.Reader(ctx, io.LimitReader(l.index.Open(ctx, l.Start), int64(l.End-l.Start)))
+	b := l.base.Log
+	own := ownLogReader{l.base, io.LimitReader(l.own.Open(ctx, b.Start), b.Size())}
+	return stall.Reader(ctx, io.LimitReader(io.MultiReader(own, l.index.Open(ctx, b.End)), l.Size()))
 }
+
+type ownLogReader struct {
+	base *manifest
+	log  io.Reader
+}
+
+func (r ownLogReader) Read(p []byte) (int, error) {
+	n, err := r.log.Read(p)
+	return n, r.base.ownLogError(err)
+}
+
+// isFinal reports whether reading a log again would fail in the same way.
+func isFinal(err error) bool { return walarchive.EndsArchive(err) || isDamage(err) }
 
 // send lets a node restore a backup with its log, if it has one.
 func (l *replayLog) send(ctx context.Context, to rpc.Worker, order rpc.RestoreOrder, repository http.Handler) error {
 	if l != nil {
 		order.Log = &l.Span
+		order.Size += l.Size()
 		repository = rpc.WithLog(repository, l.writeTo)
 	}
 	err := to.RestoreVolume(ctx, order, repository)
@@ -284,7 +301,7 @@ func (l *replayLog) writeTo(ctx context.Context, w io.Writer) {
 	}
 	defer l.mu.Unlock()
 	_, err := io.Copy(w, l.open(ctx))
-	if walarchive.EndsArchive(err) { // After other errors, the restore retries.
+	if isFinal(err) { // After other errors, the restore retries.
 		l.err = l.base.explainBreak(err)
 	}
 }
@@ -314,7 +331,7 @@ type redactingReader struct{ log io.Reader }
 func (r redactingReader) Read(p []byte) (int, error) {
 	n, err := r.log.Read(p)
 	failed := err != nil && err != io.EOF
-	if failed && !walarchive.EndsArchive(err) {
+	if failed && !isFinal(err) {
 		err = errors.New("the store failed to return the database's log")
 	}
 	return n, err

@@ -32,7 +32,7 @@ func backupAt(s store, id, archive string, n int) *manifest {
 	m := &manifest{VolumeBackup: api.VolumeBackup{ID: id, Volume: "data", To: s.to, Time: second(n)}, Job: "db",
 		repository: repository{s, "default/data/1"}}
 	if at := pgwal.LSN(n * pgwal.PageSize); archive != "" {
-		m.Log = &logBase{Archive: archive, Start: at, End: at, Complete: second(n)}
+		m.Log = &logBase{Archive: archive, Span: pgwal.Span{Start: at, End: at}, Complete: second(n)}
 	}
 	return m
 }

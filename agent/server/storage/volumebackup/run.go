@@ -34,7 +34,7 @@ type run struct {
 	apply   func(fsm.Body) error
 
 	follower func() *follower // of the volume's log in this store, or nil
-	logError error            // why the latest backup is not a base for that log
+	base     *baseAttempt     // nil unless the backup in progress is a base for that log
 
 	joint rpc.JointBackup // see backUpTogether
 	began time.Time       // the same for all volumes of a pause
@@ -161,18 +161,12 @@ func (s *Service) backUp(ctx context.Context, r *run, progress func(api.VolumeBa
 	if !r.acceptsLoss && r.rolledBack() {
 		return nil, errRolledBack(state, r.volume)
 	}
-	m, err := r.backUp(ctx, from, node, worker.BackUpVolume, progress)
+	m, err := s.backUpOn(ctx, r, from, node, worker.BackUpVolume, progress)
 	if from.stopped(state) && (m != nil || from.empty(s.replica.Snapshot())) {
 		r.lastFor = r.status.Stopped
 	}
 	if m != nil {
 		s.logger.Info("backed up a volume", "volume", m.Volume, "to", r.store.to, "id", m.ID[:8], "bytes", m.Size)
-	}
-	if err == nil && r.logError != nil {
-		err = fmt.Errorf("backup %.8s is good, but not continuous: %w", m.ID, r.logError)
-		if r.status.Log.Archive != "" && r.status.Log.Until.IsZero() { // Otherwise, the log reports its own problem.
-			r.status.Error = err.Error()
-		}
 	}
 	return m, err
 }
@@ -274,10 +268,17 @@ func (r *run) damaged(finding string) {
 	}
 }
 
-// check checks a repository, and records damage in the store, where it outlives the cluster's state.
-func (r *run) check(ctx context.Context, repo repository, subset string) error {
-	backups := where(r.backups, repo.holds)
+// check checks a repository, and records damage in the store, where it outlives the cluster's state. It also reads
+// one of some parts of the data, unless there are none.
+func (r *run) check(ctx context.Context, repo repository, part, parts int) error {
+	backups, subset := where(r.backups, repo.holds), ""
+	if parts > 0 {
+		subset = fmt.Sprintf("%d/%d", part, parts)
+	}
 	err := repo.check(ctx, backups, subset)
+	if err == nil && parts > 0 {
+		err = checkOwnLogs(ctx, backups, part, parts)
+	}
 	if !isDamage(err) {
 		return err
 	}
@@ -294,7 +295,7 @@ func (r *run) check(ctx context.Context, repo repository, subset string) error {
 // readBack reads the next part of the repository that has the latest backup.
 func (r *run) readBack(ctx context.Context) error {
 	part := r.status.PartsRead%readBackParts + 1
-	err := r.check(ctx, r.latestBackup().repository, fmt.Sprintf("%d/%d", part, readBackParts))
+	err := r.check(ctx, r.latestBackup().repository, part, readBackParts)
 	if err == nil {
 		err = r.checkLog(ctx, r.currentArchive(), part, readBackParts)
 	}
@@ -310,7 +311,7 @@ func (r *run) readBack(ctx context.Context) error {
 
 // verify reads all data of a repository. If it is intact, the operator has repaired any damage that was found earlier.
 func (r *run) verify(ctx context.Context, repo repository) error {
-	if err := r.check(ctx, repo, "1/1"); err != nil {
+	if err := r.check(ctx, repo, 1, 1); err != nil {
 		return err
 	}
 	if repo.holds(r.latestBackup()) {
@@ -438,7 +439,11 @@ func (r *run) copy(ctx context.Context, m *manifest, from *source, call nodeCall
 		order.Parent = parent.ID
 		order.ParentFlushed, order.ParentFinished = parent.Flushed, parent.Finished
 	}
-	system, finishBase := r.beginBase(ctx, from)
+	var system uint64
+	if r.base != nil {
+		system = r.base.System
+		r.base.prepare(&order)
+	}
 	if err := r.settleSystem(m, from, system); err != nil {
 		return nil, err
 	}
@@ -471,17 +476,29 @@ func (r *run) copy(ctx context.Context, m *manifest, from *source, call nodeCall
 	m.Flushed, m.Finished = result.Flushed, result.Finished
 	m.Root = result.Root
 	progress(api.VolumeBackupProgress{Stage: api.BackupChecking})
-	if err := repo.accept(ctx, h, m); err != nil {
-		return nil, err
-	}
-	if err := r.checkNew(ctx, m, earlier); err != nil {
-		return nil, err
-	}
-	finishBase(m)
-	if err := r.checkSystem(ctx, m); err != nil {
+	if err := r.accept(ctx, h, m, earlier); err != nil {
 		return nil, err
 	}
 	return m.encode()
+}
+
+// accept takes the snapshot that a node has stored through h into the repository, and checks it.
+func (r *run) accept(ctx context.Context, h *backup.Handler, m *manifest, earlier []*manifest) error {
+	if r.base != nil {
+		if err := r.base.stop(ctx, m); err != nil {
+			return err
+		}
+	}
+	if err := m.repository.accept(ctx, h, m); err != nil {
+		return err
+	}
+	if err := r.checkNew(ctx, m, earlier); err != nil {
+		return err
+	}
+	if r.base != nil {
+		return r.base.finish(ctx, m)
+	}
+	return r.checkSystem(ctx, m)
 }
 
 func (r *run) checkNew(ctx context.Context, m *manifest, earlier []*manifest) error {
@@ -499,7 +516,7 @@ func (r *run) undo(ctx context.Context, repo repository, before []string, cause 
 	if err != nil || len(before) == 0 {
 		return cause // Anything that is left goes with the next prune.
 	}
-	if err := r.check(ctx, repo, ""); isDamage(err) {
+	if err := r.check(ctx, repo, 0, 0); isDamage(err) {
 		return err
 	}
 	return cause

@@ -71,7 +71,8 @@ func backupDue(state *fsm.Snapshot, v *source, s fsm.VolumeStore, now time.Time)
 		ready := v.check(state) == nil
 		return !now.Before(nextBackup(s, ready))
 	}
-	return !now.Before(nextBackup(s, v.ready(state)))
+	replaying := s.Log.Starting && s.Log.Error == "" // PostgreSQL opens its port long before it allows a base.
+	return !now.Before(nextBackup(s, v.ready(state) && !replaying))
 }
 
 func readBackDue(s fsm.VolumeStore, now time.Time) bool {

@@ -10,8 +10,8 @@
 // Nodes and jobs can't destroy backups. A node's indexes only enter a repository once the leader has compared them
 // with the data, and a job's policy never shortens the expiry that is signed into a manifest.
 //
-// The files log_*.go add continuous backups. A follower copies a database's log to an archive, an ordinary backup
-// becomes a base by noting its place in that archive, and a restore adds the log to the base's files.
+// The files log_*.go add continuous backups. A follower copies a database's log to an archive. A base is a copy of the
+// running database's files, with a label and a place in that archive. A restore adds the label and the log to them.
 package volumebackup
 
 import (

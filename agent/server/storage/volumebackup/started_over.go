@@ -6,7 +6,6 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
-	"cube/internal/lib/pgwal"
 )
 
 // A PostgreSQL that has started over gets no backup until somebody accepts it. So "latest" stays the old database, and
@@ -45,11 +44,11 @@ func (r *run) settleSystem(m *manifest, from *source, running uint64) error {
 // database that has started over and then stopped without ever answering.
 func (r *run) checkSystem(ctx context.Context, m *manifest) error {
 	bases := where(r.backups, func(b *manifest) bool { return b.Log != nil && b.Log.System == m.System })
-	if m.Log != nil || len(bases) == 0 {
+	if len(bases) == 0 {
 		return nil
 	}
 	control, err := m.readControl(ctx, bases[0].Log.Directory)
-	if err == nil && pgwal.SystemOf(control) != m.System { // If the file can't be read, keep the backup.
+	if err == nil && control.System != m.System { // If the file can't be read, keep the backup.
 		return errStartedOver(m)
 	}
 	return nil

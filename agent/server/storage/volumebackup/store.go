@@ -35,6 +35,7 @@ const (
 //	volumes/CLUSTER/manifests/NAMESPACE/VOLUME/GENERATION/ID.manifest  one of its backups
 //	volumes/CLUSTER/manifests/NAMESPACE/VOLUME/GENERATION/damaged      present if it has failed a check
 //	volumes/CLUSTER/log/NAMESPACE/VOLUME/ARCHIVE/                      a database's log; see walarchive.Archive
+//	volumes/CLUSTER/log/NAMESPACE/VOLUME/ARCHIVE.ID/                   the part of it that one base needs to start
 //
 // The manifests have their own tree so that listing them doesn't list all data. CLUSTER is derived from the recovery
 // key, so that key is all it takes to find the backups.

@@ -262,6 +262,28 @@ func (x Index) Check(ctx context.Context, from pgwal.LSN, part, parts int) error
 	return err
 }
 
+// CopyTo stores a part of the log in another archive, which doesn't learn its moments. It returns a *BrokenError
+// unless x has all of that part.
+func (x Index) CopyTo(ctx context.Context, other Archive, from, to pgwal.LSN) error {
+	log, buffer := x.Open(ctx, from), make([]byte, min(to-from, maxPiece/2))
+	for from < to {
+		data := buffer[:min(to-from, maxPiece/2)]
+		_, err := io.ReadFull(log, data)
+		if err == io.EOF || err == io.ErrUnexpectedEOF {
+			return &BrokenError{At: from}
+		}
+		if err != nil {
+			return err
+		}
+		p := piece{start: from, end: from + pgwal.LSN(len(data)), until: time.UnixMilli(0)}
+		if err := other.put(ctx, p, data); err != nil {
+			return err
+		}
+		from = p.end
+	}
+	return nil
+}
+
 // Trim deletes the log before a position, except for what a Writer needs to resume.
 func (x Index) Trim(ctx context.Context, before pgwal.LSN) error {
 	end, _, _ := x.Reach(x.start())

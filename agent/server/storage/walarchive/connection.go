@@ -124,8 +124,18 @@ type connection struct {
 	close func() error // returns why the forward has failed, if it has
 }
 
-// connect opens a session with a database, or for replication if its name is empty. The session outlives ctx.
-func (i Instance) connect(ctx context.Context, d description, database string) (*connection, error) {
+// sessionKind is a value of the connection parameter "replication".
+type sessionKind string
+
+const (
+	forSQL sessionKind = "false"
+	forLog sessionKind = "true"
+	// forBackup takes SQL too. Like that of pg_basebackup, such a session doesn't hold up a smart shutdown.
+	forBackup sessionKind = "database"
+)
+
+// connect opens a session, which outlives ctx. One of the kind forLog has no database.
+func (i Instance) connect(ctx context.Context, d description, kind sessionKind, database string) (*connection, error) {
 	config, err := pgconn.ParseConfig("host=127.0.0.1 user=cube password=none sslmode=disable")
 	if err != nil {
 		return nil, err
@@ -134,7 +144,7 @@ func (i Instance) connect(ctx context.Context, d description, database string) (
 	config.Database = database
 	config.MaxProtocolMessageBodyLen = maxAnswer
 	config.RuntimeParams = map[string]string{"application_name": "cube_backup", "search_path": "pg_catalog",
-		"replication": strconv.FormatBool(database == "")}
+		"replication": string(kind)}
 
 	near, far := net.Pipe()
 	greeting := &greetingFilter{to: far}

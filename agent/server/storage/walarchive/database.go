@@ -65,7 +65,7 @@ func Connect(ctx context.Context, c Config) (_ *Database, err error) {
 // Prepare checks that the database can be backed up continuously, and then gives it its slot. Repeat it now and then,
 // because users change settings. Errors include RefusedError and ErrStarting. They leave the Database usable.
 func (d *Database) Prepare(ctx context.Context) error {
-	sql, err := d.config.Instance.connectSQL(ctx, d.about)
+	sql, err := d.config.Instance.connectSQL(ctx, d.about, forSQL)
 	if err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func (d *Database) Prepare(ctx context.Context) error {
 		err = d.checkFiles(ctx, sql)
 	}
 	if err == nil && d.replication == nil {
-		d.replication, err = d.config.Instance.connect(ctx, d.about, "")
+		d.replication, err = d.config.Instance.connect(ctx, d.about, forLog, "")
 		if err == nil {
 			_, err = d.Flushed(ctx)
 		}
@@ -89,10 +89,10 @@ func (d *Database) Prepare(ctx context.Context) error {
 	return err
 }
 
-func (i Instance) connectSQL(ctx context.Context, about description) (*connection, error) {
-	sql, err := i.connect(ctx, about, "postgres")
+func (i Instance) connectSQL(ctx context.Context, about description, kind sessionKind) (*connection, error) {
+	sql, err := i.connect(ctx, about, kind, "postgres")
 	if codeOf(err) == codeInvalidCatalogName { // The user has dropped that database.
-		return i.connect(ctx, about, "template1")
+		return i.connect(ctx, about, kind, "template1")
 	}
 	return sql, err
 }
@@ -197,7 +197,7 @@ func (i Instance) runSQL(ctx context.Context, command string) error {
 	if err != nil {
 		return err
 	}
-	sql, err := i.connectSQL(ctx, about)
+	sql, err := i.connectSQL(ctx, about, forSQL)
 	if err != nil {
 		return err
 	}

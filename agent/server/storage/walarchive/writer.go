@@ -88,6 +88,9 @@ func (w *Writer) Copy(ctx context.Context, read ReadFunc, flushed pgwal.LSN, at 
 	return done, nil
 }
 
+// End returns the position up to which the log is stored.
+func (w *Writer) End() pgwal.LSN { return w.last.end }
+
 // EndsArchive reports whether the log after err would be useless without a new backup.
 func EndsArchive(err error) bool {
 	_, gap := errors.AsType[GapError](err)
