@@ -154,12 +154,12 @@ check-ui: $(UI_PACKAGES) # check the web UI's types and formatting, and that web
 	@diff -rq bin/dist bin/committed || { echo "website/dist is out of date: run make ui" >&2; exit 1; }
 
 SCENARIOS ?= agent c1m c100k churn sizes nodeloss reconnect idle watch restart failover oneshot sandbox edge network \
-	containers compose deploy postgres framework
+	containers compose deploy postgres recovery framework
 
 .PHONY: bench
 bench: build ## run the benchmarks of website/docs/internals/performance.md (an hour; needs Docker), or some: SCENARIOS="c1m idle"
 	$(if $(filter compose,$(SCENARIOS)),$(HAS_COMPOSE) || .ci/install)
-	$(if $(filter deploy postgres,$(SCENARIOS)),$(MAKE) --no-print-directory tools)
+	$(if $(filter deploy postgres recovery,$(SCENARIOS)),$(MAKE) --no-print-directory tools)
 	$(if $(filter edge,$(SCENARIOS)),./.ci/bench-tools)
 	$(if $(filter network,$(SCENARIOS)),command -v wg >/dev/null || .ci/install wg:wireguard-tools)
 	$(if $(filter network,$(SCENARIOS)),$(GO) build -o bin/wireguard-go golang.zx2c4.com/wireguard)

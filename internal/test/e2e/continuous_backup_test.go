@@ -43,7 +43,6 @@ const (
     destination = "/var/lib/postgresql"
     backup {
       keep = 1
-      ` + longPause + `
       ` + continuousLine + `
     }
   }
@@ -108,4 +107,45 @@ func (f *backupFleet) undoDrops() string {
 		f.t.Errorf("the table has %s rows", got)
 	}
 	return after
+}
+
+func (f *backupFleet) awaitLedger() {
+	f.t.Helper()
+	f.comesToSay(generous, "accepting", inLedger("pg_isready", "-h", "127.0.0.1")...)
+}
+
+func (f *backupFleet) checkLedger() {
+	f.t.Helper()
+	f.says(0, "balanced: true", inLedger("psql", "-c", balancesAddUp)...)
+	f.does(inLedger("pg_amcheck", "--install-missing", "--heapallindexed", "postgres")...)
+}
+
+// churn makes files change, shrink and vanish, with checkpoints in between. It prints a line for each turn.
+const churn = `pgbench -n -R 200 -T 900 >/dev/null 2>&1 &
+while psql -q -v ON_ERROR_STOP=1 -c 'CREATE TABLE next AS SELECT generate_series(1, 5000) n' \
+	-c 'CREATE INDEX ON next (n)' -c CHECKPOINT -c 'DELETE FROM next WHERE n > 100' -c 'VACUUM next' \
+	-c 'DROP TABLE IF EXISTS previous; ALTER TABLE next RENAME TO previous'; do echo turn; done`
+
+// restoreBusyBase checks a base that was copied during churn. scale is pgbench's, which is about 15 MiB.
+func (f *backupFleet) restoreBusyBase(scale int) {
+	f.awaitContinuous()
+	f.does(inLedger("pgbench", "-iq", "-s", fmt.Sprint(scale))...)
+	out := &lockedBuffer{}
+	cmd := exec.CommandContext(f.t.Context(), binary, inLedger("sh", "-c", churn)...)
+	cmd.Env = append(os.Environ(), "CUBE_ADDR="+f.servers[0].bind)
+	cmd.Stdout, cmd.Stderr = out, out
+	f.must(cmd.Start())
+	go cmd.Wait()
+	awaitText(f.t, "the churn", "turn", out.String)
+	before := strings.Count(out.String(), "turn")
+	base := f.backUp("ledger")
+	turns := strings.Count(out.String(), "turn") - before
+	f.t.Logf("%d checkpoints were made during the backup", turns)
+	if base.Paused != 0 || turns < 2 || strings.Contains(out.String(), "ERROR") {
+		f.t.Errorf("the database was paused for %s, and the churn says:\n%s", base.Paused, tail(out.String(), 5))
+	}
+	f.does(restoreLedger("ledger", base.ID)...)
+	f.awaitLedger()
+	f.checkLedger()
+	f.sql("TABLE previous LIMIT 1")
 }

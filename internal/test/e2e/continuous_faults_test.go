@@ -13,10 +13,12 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
 
+	"cube/agent/server/storage/backup/s3test"
 	"cube/api"
 	"cube/internal/test/waittest"
 )
@@ -95,11 +97,6 @@ func awaitOrders(t *testing.T, out *lockedBuffer, n int) {
 	})
 }
 
-func (f *backupFleet) awaitLedger() {
-	f.t.Helper()
-	f.comesToSay(generous, "accepting", inLedger("pg_isready", "-h", "127.0.0.1")...)
-}
-
 func (f *backupFleet) ledgerContainer() string {
 	return strings.TrimSpace(docker(f.t, "ps", "-q", "--filter", "ancestor=cube/postgres:1"))
 }
@@ -124,12 +121,6 @@ func (f *backupFleet) startOrders() *lockedBuffer {
 	go cmd.Wait()
 	awaitOrders(f.t, out, 40)
 	return out
-}
-
-func (f *backupFleet) checkLedger() {
-	f.t.Helper()
-	f.says(0, "balanced: true", inLedger("psql", "-c", balancesAddUp)...)
-	f.does(inLedger("pg_amcheck", "--install-missing", "--heapallindexed", "postgres")...)
 }
 
 // TestContinuousSurvivesFailures restores from a base that is older than a new leader, a restart, a crash and a
@@ -184,6 +175,116 @@ func (f *backupFleet) loseLedgerNode() {
 	f.awaitContinuous()
 }
 
+// duringBase makes a backup, and calls act while the store holds up its first pack.
+func (f *backupFleet) duringBase(act func()) (code int, out string) {
+	reached, acted, done := make(chan struct{}), make(chan struct{}), make(chan struct{})
+	reach := sync.OnceFunc(func() { close(reached) })
+	defer f.intercept(func(_ http.ResponseWriter, r *http.Request) bool {
+		if isPackRequest(r, http.MethodPut) {
+			reach()
+			<-acted
+		}
+		return false
+	})()
+	go func() {
+		defer close(done)
+		code, out = f.cube("volume", "backup", "now", "ledger")
+	}()
+	func() {
+		defer close(acted)
+		select {
+		case <-reached:
+			act()
+		case <-done:
+			f.t.Fatalf("the backup stored no pack:\n%s", out)
+		}
+	}()
+	<-done
+	return code, out
+}
+
+// TestContinuousBaseIsInterrupted checks that a copy doesn't count unless the database saw it through.
+func TestContinuousBaseIsInterrupted(t *testing.T) {
+	withLedger(t, 1, func(f *backupFleet) {
+		for name, interrupt := range map[string]func(){
+			"a lost session": func() {
+				f.sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE query ~ 'pg_walfile_name_[o]ffset'")
+			},
+			"a crash": func() {
+				f.sql("CHECKPOINT")
+				docker(t, "kill", f.ledgerContainer())
+				f.awaitLedger()
+			},
+		} {
+			f.startOrders()
+			unchanged := f.keepsStore("ledger")
+			if code, out := f.duringBase(interrupt); code != 1 || !strings.Contains(out, "was interrupted") {
+				t.Errorf("after %s, the backup exits with %d:\n%s", name, code, out)
+			}
+			unchanged()
+			f.sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name IN ('psql', 'pgbench') AND pid <> pg_backend_pid()")
+		}
+		want := f.sql(lastOrder)
+		f.storedMoment()
+		f.does(restoreLedger("ledger", "latest")...)
+		if got := f.sql(lastOrder); got != want {
+			t.Errorf("the last order is from %s, want %s", got, want)
+		}
+		f.checkLedger()
+		f.restoreBusyBase(20)
+	})
+}
+
+// TestContinuousMomentsAroundBase restores moments in and after a base, when the database is otherwise idle.
+func TestContinuousMomentsAroundBase(t *testing.T) {
+	withLedger(t, 1, func(f *backupFleet) {
+		f.sql("ALTER SYSTEM SET statement_timeout = '30s'", "ALTER SYSTEM SET autovacuum = off",
+			"SELECT pg_reload_conf()", "CREATE TABLE doomed AS SELECT 1 n")
+		previous := f.backupIDs("ledger")
+		var during string
+		code, out := f.duringBase(func() {
+			f.sql(placeOrder)
+			during = time.Now().Format(time.RFC3339Nano)
+			f.sql(placeOrder, "DROP TABLE doomed", "CHECKPOINT")
+			f.does(inLedger("sh", "-c", `test ! -e "$PGDATA/backup_label"`)...)
+		})
+		if code != 0 {
+			t.Fatal(out)
+		}
+		base := strings.Fields(f.backupIDs("ledger"))[0]
+		idle := time.Now().Format(time.RFC3339Nano)
+		f.storedMoment(placeOrder)
+		f.startsNoPlainCopy()
+		for _, c := range []struct {
+			args       []string
+			from, want string
+		}{
+			{[]string{"-at", during, "ledger"}, previous, "1|doomed"},
+			{[]string{"-at", idle, "ledger"}, base, "2|"},
+			{[]string{"ledger", base}, base, "2|"},
+		} {
+			f.says(0, "from backup "+c.from[:8], restoreLedger(c.args...)...)
+			f.awaitLedger()
+			if got := f.sql("SELECT count(*), to_regclass('doomed') FROM orders"); got != c.want {
+				t.Errorf("%q: got %s, want %s", c.args, got, c.want)
+			}
+			f.checkLedger()
+		}
+	})
+}
+
+// startsNoPlainCopy checks that PostgreSQL refuses the files that restic has of a base.
+func (f *backupFleet) startsNoPlainCopy() {
+	cmd := exec.Command("bash", "-c", fmt.Sprintf(`%s
+		AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s restic -q --no-cache --cacert %s dump latest / |
+		docker run --rm -i --network none -u postgres cube/postgres:1 sh -ec '
+			tar -xC /var/lib/postgresql; timeout 60 postgres'`,
+		f.does("volume", "backup", "password", "ledger"), s3test.KeyID, s3test.Secret, f.caFile))
+	if out, _ := cmd.CombinedOutput(); !strings.Contains(string(out), "could not locate a valid checkpoint record") {
+		f.t.Errorf("on the files without their log, PostgreSQL says:\n%s", out)
+	}
+}
+
 // TestContinuousStoreHangs checks that a hanging store causes a reported gap, and doesn't fill the database's disk.
 func TestContinuousStoreHangs(t *testing.T) {
 	withLedger(t, 1, func(f *backupFleet) {
@@ -226,7 +327,8 @@ func (f *backupFleet) pieces() (newest []string, archives int) {
 	folders, _ := filepath.Glob(f.store.Dir + "/volumes/*/log/default/ledger_*/*")
 	started, latest := regexp.MustCompile(`\d{8}-\d{6}-\w+$`), ""
 	for _, folder := range folders {
-		if files, _ := filepath.Glob(folder + "/*"); files != nil {
+		ofOneBase := filepath.Ext(folder) != ""
+		if files, _ := filepath.Glob(folder + "/*"); files != nil && !ofOneBase {
 			archives++
 			if started.FindString(folder) > latest {
 				newest, latest = files, started.FindString(folder)
@@ -247,6 +349,13 @@ func TestContinuousTrimsLog(t *testing.T) {
 			t.Errorf("%d of %d archives are left, and the newest starts with %s", left, archives, after[0])
 		}
 		f.does("volume", "backup", "verify", "ledger")
+		own, _ := filepath.Glob(f.store.Dir + "/volumes/*/log/default/ledger_*/*.*/*")
+		if len(own) == 0 || filepath.Dir(own[0]) != filepath.Dir(own[len(own)-1]) {
+			t.Fatalf("want the log of one base, got %q", own)
+		}
+		f.must(os.Truncate(own[0], 50))
+		f.failsWith(2, "can't start", restoreLedger("ledger", "latest")...)
+		f.failsWith(1, "To store a fresh copy", "volume", "backup", "verify", "ledger")
 	})
 }
 
@@ -284,7 +393,7 @@ func TestContinuousRefusedByDatabase(t *testing.T) {
 		}
 		editRules("/replication/s/trust/reject/")
 		f.showsProblem("pg_hba.conf rejects replication")
-		f.failsWith(1, "is good, but not continuous", "volume", "backup", "now", "ledger")
+		f.failsWith(1, "pg_hba.conf rejects replication", "volume", "backup", "now", "ledger")
 		editRules("/replication/s/reject/scram-sha-256/")
 		base := f.backUp("ledger")
 		f.storedMoment()
@@ -317,7 +426,7 @@ func TestContinuousLosesCluster(t *testing.T) {
 		export := func(flags string) string {
 			script := fmt.Sprintf(`set -o pipefail; CUBE_ADDR=%s %s volume backup get %s ledger latest |
 			docker run --rm -i --network none -u postgres cube/postgres:1 sh -ec '
-				tar -xC /var/lib/postgresql; rm "$PGDATA/postmaster.pid"; pg_ctl -t 200 -l /tmp/log start >&2
+				tar -xC /var/lib/postgresql; pg_ctl -t 200 -l /tmp/log start >&2
 				psql -Atc "%s"'`, f.servers[0].bind, binary, flags, lastOrder)
 			cmd := exec.Command("bash", "-c", script)
 			cmd.Stderr = t.Output()

@@ -56,6 +56,7 @@ func TestVolumeBackups(t *testing.T) {
 		f.databasesLoseTheirNode()
 		f.purgeLeavesLastBackup()
 		f.undoDrops()
+		f.restoreBusyBase(1)
 	})
 }
 

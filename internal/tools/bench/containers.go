@@ -69,3 +69,27 @@ func measurePostgres(ctx context.Context, args []string) error {
 	}
 	return o.publish(r)
 }
+
+// measureRecovery measures the backup and the recovery of a large PostgreSQL.
+func measureRecovery(ctx context.Context, args []string) error {
+	f := flag.NewFlagSet("recovery", flag.ContinueOnError)
+	var o options
+	cfg := containers.Config{Progress: progress()}
+	f.StringVar(&o.json, "json", "", "also write the result to this file")
+	f.StringVar(&cfg.Cube, "cube", "bin/cube", "binary to measure")
+	f.DurationVar(&cfg.Timeout, "timeout", time.Hour, "maximum duration before the run fails")
+	image := f.String("image", "cube/postgres:1", "image of PostgreSQL")
+	gigabytes := f.Float64("gigabytes", 1, "size of the database")
+	turns := f.Int("turns", 3, "how often to repeat each comparison")
+	if err := f.Parse(args); err != nil {
+		return err
+	}
+	if *turns < 1 {
+		return errors.New("-turns must be at least 1")
+	}
+	r, err := containers.PostgresRecovery(ctx, cfg, *image, *gigabytes, *turns)
+	if err != nil {
+		return err
+	}
+	return o.publish(r)
+}

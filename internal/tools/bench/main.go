@@ -60,6 +60,7 @@ func scenarios() []scenario {
 		{"compose", "compare the start of a project of ten services with Docker Compose", measureCompose},
 		{"deploy", "follow a one-line change from 'cube run' until two instances serve it", measureDeploy},
 		{"postgres", "measure what continuous backups cost PostgreSQL and the leader", measurePostgres},
+		{"recovery", "compare the backup and the restore of PostgreSQL with pg_basebackup and restic", measureRecovery},
 		{"micro", "run the hot-path microbenchmarks and print results for benchstat", measureMicro},
 		{"ci", "run scaled-down benchmarks and fail if any metric exceeds its limit", measureCI},
 		{watchersName, "", watchers},

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"cube/internal/tools/bench/machine"
 	"cube/internal/tools/bench/result"
 )
 
@@ -56,20 +57,29 @@ func (t *trial) saveImage(ctx context.Context, image string) error {
 	return nil
 }
 
-func (t *trial) prepareDatabases(ctx context.Context, image string) error {
+// startServer starts a server on machine 1, and writes the settings for its store to cluster.hcl.
+func (t *trial) startServer(ctx context.Context, image string) error {
 	if err := t.saveImage(ctx, image); err != nil {
 		return err
 	}
-	err := t.machines[0].Daemon("agent", `mkdir store; echo $$ >server.pid
+	return t.machines[0].Daemon("agent", `mkdir store; echo $$ >server.pid
 		printf 'backup { to = "%s/store" }' "$PWD" >cluster.hcl
 		exec "$PROGRAM" agent -server -bind 10.77.0.1 -data-dir n1`)
-	if err == nil {
-		_, _, err = t.machines[1].Sh(ctx, fmt.Sprintf("docker load -i image; docker tag %q postgres:bench", image))
+}
+
+// startNode gives a machine the image as postgres:bench, and an agent that waits for its invitation.
+func (t *trial) startNode(ctx context.Context, m *machine.Machine, image string) error {
+	if _, _, err := m.Sh(ctx, fmt.Sprintf("docker load -i image; docker tag %q postgres:bench", image)); err != nil {
+		return err
 	}
-	if err == nil {
-		err = t.machines[1].Daemon("agent", cube(t.program).agent)
+	return m.Daemon("agent", "until [ -s invitation$me ]; do sleep 0.5; done\n"+cube(t.program).agent)
+}
+
+func (t *trial) prepareDatabases(ctx context.Context, image string) error {
+	if err := t.startServer(ctx, image); err != nil {
+		return err
 	}
-	if err != nil {
+	if err := t.startNode(ctx, t.machines[1], image); err != nil {
 		return err
 	}
 	return t.onServer(ctx, `retry "$PROGRAM" node invite -t '{{.Invitation}}' >invitation2
