@@ -51,6 +51,7 @@ type Loss struct {
 	Data    VolumeData // whose data it is, and where
 
 	Path      string    `json:",omitempty"` // where the program sees the data, if that matters and is known
+	Seed      string    `json:",omitempty"` // for LossUnmounted: the local path that the volume stands for, if any
 	Job       string    `json:",omitempty"` // the job that is submitted, if the data is another's
 	Directory string    `json:",omitempty"` // set if the data is in a shared directory
 	HostPath  string    `json:",omitempty"` // set if the data is in a host path, and not in a volume

@@ -93,6 +93,17 @@ func (r *VolumeRequest) MountedPath() string {
 	return cmp.Or(r.Subpath, r.Seed.File)
 }
 
+// WritableMounts returns the requests with which the job's tasks, sidecars and hooks write to volumes.
+func (j *Job) WritableMounts() (requests []VolumeRequest) {
+	for _, t := range j.Tasks {
+		requests = append(requests, t.Volumes...)
+		for _, p := range t.Parts {
+			requests = append(requests, p.AsTask(t).Volumes...)
+		}
+	}
+	return slices.DeleteFunc(requests, func(r VolumeRequest) bool { return r.Reads() })
+}
+
 // Check validates the seed, which may be nil.
 func (s *Seed) Check() error {
 	if s == nil {

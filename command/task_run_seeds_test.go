@@ -292,3 +292,34 @@ func TestEditsThatNoProgramSeesReplaceNothing(t *testing.T) {
 		mine.run(0)
 	})
 }
+
+func TestSQLiteAsSingleFileIsRefused(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		const database = "SQLite format 3\x00 and its pages"
+		mine := seedDir{u, u.t.TempDir()}
+		mount := func(destination, rest string) {
+			mine.write("web.hcl", strings.NewReplacer(`"/data"`, destination, `seed        = "./data"`, rest).Replace(seededTask))
+		}
+		mine.write("app.db", database)
+		mount(`"/app.db"`, `seed = "./app.db"`)
+		mine.run(1)
+		u.complains("Move it into a directory")
+		mine.write("dir/app.db", database)
+		mount(`"/app.db"`, `seed = "./dir"`+"\n"+`subpath = "app.db"`)
+		mine.run(1)
+		u.complains("Mount the directory that holds it")
+
+		// The program makes a database of an empty file.
+		mine.write("app.db", "")
+		mount(`"/app.db"`, `seed = "./app.db"`)
+		mine.run(0)
+		u.complains("looks like a SQLite database")
+		volume := u.onlyVolume()
+		volume.write("app.db", database)
+		mine.run(1)
+		u.complains(`remove seed and set destination = "/sqlite"`)
+		mount(`"/sqlite"`, "")
+		mine.run(0, "-accept-loss", "data_web")
+		u.onlyVolume().sh("grep -q pages app.db")
+	})
+}

@@ -22,7 +22,8 @@ func (c *comparison) mounts(old, next *api.Job) {
 			case len(m.tasks) == 0 && retyped:
 				c.loseBinding(b, api.Loss{Kind: api.LossRetyped})
 			case len(m.tasks) == 0:
-				c.loseBinding(b, api.Loss{Kind: api.LossUnmounted})
+				seed := old.ForSlot(b.Label.Slot).SeedOf(b.Volume)
+				c.loseBinding(b, api.Loss{Kind: api.LossUnmounted, Seed: seed.Source})
 			case len(m.seen) > 0:
 				c.paths(b, m)
 				c.sidecarsAndHooks(b, old.ForSlot(b.Label.Slot), m)

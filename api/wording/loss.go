@@ -3,6 +3,7 @@ package wording
 import (
 	"cmp"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -44,7 +45,7 @@ func volumeLoss(l *api.Loss) string {
 	}
 	switch l.Kind {
 	case api.LossUnmounted:
-		return fmt.Sprintf("job %q would no longer see its data in %s. To keep using it, keep mounting the volume with source %q", d.Job, volume, cmp.Or(d.Source, d.Volume))
+		return fmt.Sprintf("job %q would no longer see its data in %s. To keep using it, %s", d.Job, volume, keepMounted(l))
 	case api.LossRemounted:
 		return fmt.Sprintf("job %q would no longer find the data of %s at %.200[3]q, and may start empty. Unless the program looks in the new place, keep mounting it there", d.Job, volume, l.Path)
 	case api.LossSubpath:
@@ -78,6 +79,19 @@ func volumeLoss(l *api.Loss) string {
 		return fmt.Sprintf("%s has data, and uses %s as a password. A database keeps its password in its data, so the new value would lock out its clients. Change it in the database first, for PostgreSQL with ALTER USER", d.Instance, source)
 	}
 	return newImageVolume(l, volume)
+}
+
+// keepMounted says how to avoid an api.LossUnmounted. In a Compose file, the outermost writable path names the volume.
+func keepMounted(l *api.Loss) string {
+	source := cmp.Or(l.Data.Source, l.Data.Volume)
+	if l.Seed == "" {
+		return fmt.Sprintf("keep mounting the volume with source %q", source)
+	}
+	local := path.Clean(l.Seed)
+	if local != "." && !strings.HasPrefix(local, "..") { // A bare name would mean a Docker volume.
+		local = "./" + local
+	}
+	return fmt.Sprintf("keep mounting %s. In a Compose file, add :ro to each mount of a directory above it. In a task file, keep the source %q", local, source)
 }
 
 func otherJobLoss(l *api.Loss) string {

@@ -16,6 +16,7 @@ import (
 	"cube/client/migrate"
 	"cube/client/runner"
 	"cube/internal/lib/signal"
+	"cube/internal/lib/seed"
 	"cube/internal/model"
 )
 
@@ -68,7 +69,7 @@ func (s *Service) inspectSubpath(name, subpath string) (*model.VolumeDone, error
 	case err != nil:
 		return nil, err
 	case !info.IsDir():
-		return &model.VolumeDone{IsFile: info.Size() > 0}, nil
+		return &model.VolumeDone{IsFile: info.Size() > 0, IsSQLite: seed.IsSQLite(v.Path, subpath)}, nil
 	}
 	dir, err := root.OpenFile(subpath, os.O_RDONLY|syscall.O_DIRECTORY, 0) // A pipe in its place would block.
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/api/wording"
 	"cube/command/cli"
 	"cube/command/project"
 	"cube/internal/lib/ociarchive"
@@ -49,6 +50,9 @@ func (p *Project) packSeeds(ctx context.Context, jobs []*api.Job, copies bool) (
 					packer.status = status
 					packer.built.Base = status.Current.Digest
 				}
+			}
+			if err := packer.checkSQLiteFiles(); err != nil {
+				return images, err
 			}
 			archive, err := packer.pack(ctx)
 			if err != nil {
@@ -109,6 +113,27 @@ type seedPacker struct {
 	copies  bool
 	status  api.SeedStatus
 	built   api.BuiltImage
+}
+
+// checkSQLiteFiles refuses to mount a local SQLite database as a single writable file.
+func (p *seedPacker) checkSQLiteFiles() error {
+	source := resolvePath(filepath.Dir(p.job.Source.FileName), p.request.Seed.Source)
+	for _, r := range p.job.WritableMounts() {
+		if r.Source != p.request.Source {
+			continue
+		}
+		file, err := p.root.Resolve(filepath.Join(source, r.Subpath))
+		if err != nil {
+			continue // What is missing becomes a directory, and pack reports other errors.
+		}
+		if seed.IsSQLite(filepath.Dir(file), filepath.Base(file)) {
+			return wording.SQLiteFile(r, cmp.Or(p.status.Current.File, filepath.Base(file)), p.status.HasData)
+		}
+		if info, err := os.Stat(file); err == nil && info.Mode().IsRegular() && info.Size() == 0 {
+			p.s.PrintWarnings(wording.MaybeSQLiteFile(p.job.Name, r.Destination))
+		}
+	}
+	return nil
 }
 
 // pack returns nil if the job keeps its current seed.

@@ -42,7 +42,7 @@ const (
 	VolumeErase VolumeStep = "erase"
 	// VolumeCheckSeed answers a SeedQuery. It changes no files.
 	VolumeCheckSeed VolumeStep = "check-seed"
-	// VolumeLook sets VolumeDone.HasFiles and IsFile for VolumeChange.Subpath.
+	// VolumeLook sets VolumeDone.HasFiles, IsFile and IsSQLite for VolumeChange.Subpath.
 	VolumeLook VolumeStep = "look"
 )
 
@@ -102,6 +102,7 @@ type VolumeDone struct {
 	NeedsStop bool
 
 	HasFiles, IsFile bool // from VolumeLook; neither is set for what is missing or empty
+	IsSQLite         bool // the file is a SQLite database
 
 	Seed SeedAnswer `json:",omitzero"`
 }

@@ -181,6 +181,13 @@ func (s *Service) checkNodes(ctx context.Context, a *admission) error {
 	if a.purpose == images.ForSimulate {
 		return nil
 	}
+	if a.sub != nil { // A revert must stay possible.
+		warnings, err := s.volumes.CheckSQLiteFiles(ctx, a.jobs)
+		if err != nil {
+			return err
+		}
+		a.warnings = append(a.warnings, warnings...)
+	}
 	warnings, err := s.conflicts.Check(ctx, s.replica.Snapshot(), a.jobs)
 	a.warnings = append(a.warnings, warnings...)
 	return err
