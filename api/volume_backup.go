@@ -33,7 +33,8 @@ type VolumeBackupPolicy struct {
 	NoPause bool `json:",omitempty"`
 	// MaxPause is how long writers may be paused before the backup fails.
 	MaxPause time.Duration `json:",omitempty"`
-	// Continuous is "postgres" to also store the database's write-ahead log, every few seconds.
+	// Continuous is "postgres" to also store the database's write-ahead log, every few seconds. While its job runs,
+	// the database is then never paused.
 	Continuous string `json:",omitempty"`
 }
 
@@ -42,7 +43,7 @@ type VolumeBackupSelector struct {
 	Instance string `json:",omitempty"` // such as db[1], if several instances have a volume with the name
 	Backup   string `json:",omitempty"` // an ID, a unique prefix of one, or "latest"
 	// At is the moment to restore or download, if the backups are continuous. Without it, "latest" includes the whole
-	// log, and an ID none of it.
+	// log, and an ID only the part up to the end of that backup.
 	At time.Time `json:",omitzero"`
 }
 
@@ -59,7 +60,7 @@ type VolumeBackup struct {
 	Volume   string
 	Instance string // such as db[0]
 	NodeName string
-	Time     time.Time     // when the backup started, by the leader's clock
+	Time     time.Time     // when the backup started, or a continuous one ended, by the leader's clock
 	Expires  time.Time     // it is never deleted before this time
 	Dump     bool          `json:",omitempty"` // the backup is the output of VolumeBackupPolicy.Command
 	Files    int64         // number of files
@@ -176,7 +177,7 @@ type VolumeRestore struct {
 	Off       bool      `json:",omitempty"` // the machine of VolumeMove.From is off, so nobody stops its instances
 }
 
-// LogReplay says how much of a database's log a restore adds to its backup. It is empty for none.
+// LogReplay says how much of a database's log a restore adds after the end of its backup. It is empty for none.
 type LogReplay string
 
 // The extents of a replay.

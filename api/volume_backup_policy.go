@@ -125,7 +125,7 @@ func (r *VolumeRequest) validateContinuous(kind JobType) error {
 		return errorAt("continuous", `continuous must be "postgres", got %.40q: for other programs, remove it`,
 			p.Continuous)
 	case len(p.Command) > 0 || p.NoPause:
-		return errorAt("continuous", "continuous needs a consistent copy of the files: remove command and pause")
+		return errorAt("continuous", "continuous copies the database's files, and never pauses it: remove command and pause")
 	case kind.Completes():
 		return errorAt("continuous", "continuous needs a running database, but a %s job ends: use a service", kind)
 	case r.Replicated:

@@ -274,8 +274,8 @@ Writes a file from a backup to standard output, or a directory as a tar archive.
 Without a path, it writes the dump, or the whole volume. The backup is an ID from 'cube volume backup list', or
 "latest".
 
-With "latest" or -at, the whole volume of a continuous backup has its log segments in pg_wal. PostgreSQL replays them
-when it starts. With -settings and the recovery key, the command reads the store itself, and needs no cluster.
+The whole volume of a continuous backup comes with its log, which PostgreSQL replays when it starts. A part of it
+doesn't. With -settings and the recovery key, the command reads the store itself, and needs no cluster.
 
 Exits with code 1 if the output is incomplete. Check that before you use it.`,
 		Example: `

@@ -211,3 +211,24 @@ func TestImportAfterTheSnapshotIsNoDatabaseThatStartedOver(t *testing.T) {
 		o.checkBackups(db)
 	}, variety{postgres: true}.apply)
 }
+
+// A last backup that is still copying when its job runs again would pause the database.
+func TestContinuousBackupsNeverPause(t *testing.T) {
+	withOperator(t, 1, func(o *operator) {
+		db := o.apps[0]
+		o.pause(150)
+		o.must("volume backup now db-data_db")
+		for delay := range 8 {
+			o.must("task stop -detach db")
+			o.pause(delay)
+			o.must(o.unchanged(db))
+			o.pause(30)
+		}
+		o.checkBackups(db)
+		o.programs.mu.Lock()
+		defer o.programs.mu.Unlock()
+		if slices.Contains(o.programs.pauses, db.job) {
+			o.fail("the database was paused")
+		}
+	}, variety{postgres: true}.apply)
+}

@@ -29,8 +29,9 @@ const (
 // the directories in $PATHS. It starts over if it finds no file.
 type programs struct {
 	dataModel *dataModel
-	mu        sync.Mutex // guards all, and the files
+	mu        sync.Mutex // guards the fields below, and the files
 	all       []*program
+	pauses    []string // the job of each program that was paused or resumed
 }
 
 // program is the part of an instance that writes to one directory.
@@ -243,9 +244,10 @@ func (d programDriver) Resume(_ context.Context, h driver.Handle) error { return
 func (d programDriver) setPaused(h driver.Handle, paused bool) error {
 	d.programs.mu.Lock()
 	defer d.programs.mu.Unlock()
-	for _, p := range d.programs.all {
+	for _, p := range d.programs.alive() {
 		if p.handle == h && p.place.machine == d.machine {
 			p.paused = paused
+			d.programs.pauses = append(d.programs.pauses, p.job)
 		}
 	}
 	return nil

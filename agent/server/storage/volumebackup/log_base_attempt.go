@@ -145,7 +145,8 @@ func (b *baseAttempt) awaitLog(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if latest.base.Archive != b.Archive || latest.stored <= stored {
+		continues := latest.base.Archive == b.Archive && latest.base.End >= b.End
+		if !continues || latest.stored <= stored {
 			return failure("the database's log was interrupted during the backup: try again")
 		}
 		stored = latest.stored

@@ -3,6 +3,9 @@ package volumebackup
 import (
 	"context"
 	"errors"
+	"io"
+	"path"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -171,4 +174,49 @@ func TestAdviceKeepsTheLog(t *testing.T) {
 		_, err = f.selectBackup(ctx, api.VolumeBackupSelector{Backup: "base", At: second(9)})
 		succeeds(t, err)
 	}
+}
+
+// A base that outlives its expiry keeps the log that it needs to start, but not that of all the time since.
+func TestTrimmingKeepsEachBaseRestorable(t *testing.T) {
+	r, ctx := testRun(t), t.Context()
+	name := r.store.archivePrefix("default", r.volume) + "a"
+	r.status.Log.Archive = name
+	r.follower = func() *follower { return nil }
+	storeLog(t, r.store, name, 1, 20)
+	x, err := r.store.archive(name).List(ctx)
+	succeeds(t, err)
+	base := func(id string, n int) *manifest {
+		m := backupAt(r.store, id, name, n)
+		m.Log.Start -= 2 * pgwal.PageSize
+		m.repository.name = path.Join(path.Dir(name), "1")
+		succeeds(t, x.CopyTo(ctx, r.store.archive(m.ownLog()), m.Log.Start, m.Log.End))
+		return m
+	}
+	newest, failed, expired, kept := base("newest", 18), base("failed", 14), base("expired", 9), base("kept", 4)
+	r.backups = []*manifest{newest, kept}
+	succeeds(t, r.trimLogs(ctx, newest.repository, []*manifest{newest, expired, kept}))
+
+	succeeds(t, checkOwnLogs(ctx, r.backups, 1, 1))
+	log, err := kept.openLog(ctx)
+	succeeds(t, err)
+	data, err := io.ReadAll(log.open(ctx))
+	succeeds(t, err)
+	equal(t, "the length of the log", len(data), 2*pgwal.PageSize)
+	_, err = kept.replayed(api.ReplayAll, kept.Time).openLog(ctx)
+	fails(t, err, "by its ID")
+	for _, gone := range []*manifest{failed, expired} {
+		_, err = gone.openLog(ctx)
+		equal(t, "the log of backup "+gone.ID+" is gone", isDamage(err), true)
+	}
+}
+
+func TestBackupAfterStopDoesNotPushOutBaseBeforeShrinking(t *testing.T) {
+	sized := func(archive string, size int64) *manifest {
+		m := backupAt(store{}, "", archive, 0)
+		m.Size = size
+		return m
+	}
+	precious := sized("a", 100)
+	backups := []*manifest{sized("a", 10), sized("", 500), sized("a", 10), precious}
+	equal(t, "the base is kept", slices.Contains(retained(backups, 1, second(1)), precious), true)
 }

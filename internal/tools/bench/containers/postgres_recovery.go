@@ -167,7 +167,7 @@ func (r *recovery) compareWaits(ctx context.Context) error {
 		}
 	}
 	r.result.Add("longest wait during "+kinds[0].name, longest[0], "ms")
-	r.result.AtMost("longest wait during "+kinds[1].name, longest[1], "ms", longest[0])
+	r.result.AtMost("longest wait during "+kinds[1].name, longest[1], "ms", max(longest[0], longest[2]))
 	r.result.Add("longest wait during "+kinds[2].name, longest[2], "ms")
 	return nil
 }
