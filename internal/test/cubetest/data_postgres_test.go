@@ -91,7 +91,8 @@ func (p *program) checkpoint() error {
 	le.PutUint64(control, systemOf(p.rows()))
 	le.PutUint64(control[32:], uint64(endOf(p.rows())))
 	control = le.AppendUint32(control, crc32.Checksum(control, crc32.MakeTable(crc32.Castagnoli)))
-	return errors.Join(p.dir.WriteFile("global/pg_control", control, 0o600), p.dir.WriteFile(liveSegmentFile, nil, 0o600))
+	return errors.Join(p.dir.WriteFile("global/pg_control", control, 0o600),
+		p.dir.WriteFile(liveSegmentFile, nil, 0o600))
 }
 
 func endOf(rows []string) pgwal.LSN {

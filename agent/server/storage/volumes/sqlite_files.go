@@ -35,7 +35,8 @@ func (s *Service) holdsSQLite(ctx context.Context, j *api.Job, r api.VolumeReque
 		if err != nil {
 			continue
 		}
-		found, err := w.Volume(ctx, model.VolumeChange{Step: model.VolumeLook, Name: n.volume, Subpath: r.MountedPath()})
+		look := model.VolumeChange{Step: model.VolumeLook, Name: n.volume, Subpath: r.MountedPath()}
+		found, err := w.Volume(ctx, look)
 		if err == nil && found.IsSQLite {
 			return true
 		}
