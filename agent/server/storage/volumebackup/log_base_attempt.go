@@ -166,6 +166,10 @@ func (s *Service) backUpOn(ctx context.Context, r *run, from *source, node *api.
 			return nil, r.blocked(err)
 		}
 		defer r.base.session.Close()
+		state := s.replica.Snapshot() // The round that the base has waited for may have found a rollback.
+		if row, _ := state.BackedUpVolume(r.volume.Ref); row.RolledBack() && !r.acceptsLoss {
+			return nil, errRolledBack(state, r.volume)
+		}
 		return r.backUp(ctx, from, node, call, progress)
 	}
 	before, gaveWay := r.status, false
