@@ -43,7 +43,7 @@ func TestBackupBlocksThatCannotWork(t *testing.T) {
 		"with command":           block("command = [\"d\"]\nmax_pause = \"1s\""),
 		"with pause = false":     block("pause = false\nmax_pause = \"1s\""),
 		`must be "postgres"`:     block(`continuous = "mysql"`),
-		"a consistent copy":      block("continuous = \"postgres\"\npause = false"),
+		"never pauses it":        block("continuous = \"postgres\"\npause = false"),
 		"read-only":              inVolume("read_only = true\nbackup {}"),
 		"in a system job":        "type = \"system\"\n" + block(""),
 		"a batch job ends":       "type = \"batch\"\n" + block(`command = ["d"]`),

@@ -219,9 +219,9 @@ func TestContinuousBackupsNeverPause(t *testing.T) {
 		db := o.apps[0]
 		o.pause(150)
 		o.must("volume backup now db-data_db")
-		for delay := range 8 {
-			o.must("task stop -detach db")
-			o.pause(delay)
+		for step := range 8 { // The last backup begins within two seconds of the stop.
+			o.must("task stop db")
+			time.Sleep(time.Duration(step) * 500 * time.Millisecond)
 			o.must(o.unchanged(db))
 			o.pause(30)
 		}
