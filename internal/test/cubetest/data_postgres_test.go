@@ -219,9 +219,9 @@ func TestContinuousBackupsNeverPause(t *testing.T) {
 		db := o.apps[0]
 		o.pause(150)
 		o.must("volume backup now db-data_db")
-		for step := range 8 { // The last backup begins within two seconds of the stop.
-			o.must("task stop db")
-			time.Sleep(time.Duration(step) * 500 * time.Millisecond)
+		for delay := range 4 { // The last backup begins within two seconds of the stop.
+			o.enter("task stop db") // Unlike must, it returns at once.
+			o.pause(delay)
 			o.must(o.unchanged(db))
 			o.pause(30)
 		}
