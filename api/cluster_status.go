@@ -17,10 +17,11 @@ type ClusterStatus struct {
 	// Used is the measured load of the ready nodes, including programs outside of Cube, and UsedOf is the total
 	// capacity of those nodes. Both are nil unless the response came from the leader and the leader has received
 	// measurements.
-	Used, UsedOf  *MachineLoad `json:",omitempty"`
-	Problems      []Problem    // errors first, and machines before jobs; at most MaxProblems; never nil
-	MoreProblems  int          // number of problems that are not listed
-	NodeLossCheck *NodeLossCheck
+	Used, UsedOf  *MachineLoad   `json:",omitempty"`
+	Problems      []Problem      // errors first, and machines before jobs; at most MaxProblems; never nil
+	MoreProblems  int            // number of problems that are not listed
+	NodeLossCheck *NodeLossCheck // nil without a leader
+	IfMachineDies *LossForecast  // nil without a leader
 	Backups       []BackupTarget `json:",omitempty"` // one for each backup block
 	Index         uint64         // Raft index at which the status was read
 }
@@ -54,6 +55,7 @@ type NodeCounts struct {
 	Unhealthy    int `json:",omitzero"` // see Node.Unhealthy
 	Initializing int
 	Down         int
+	Unknown      int `json:",omitzero"` // see MarkUnknown
 	Disconnected int // ready or ineligible nodes without a session; only set by the leader
 }
 
@@ -64,6 +66,7 @@ type JobCounts struct {
 
 	Starting  int `json:",omitzero"`
 	Unhealthy int `json:",omitzero"`
+	Unknown   int `json:",omitzero"`
 
 	Updating     int `json:",omitzero"` // including paused updates
 	UpdateStuck  int `json:",omitzero"`

@@ -111,3 +111,15 @@ func (t *Task) KeepsData() bool {
 	return len(t.WrittenHostPaths()) > 0 ||
 		slices.ContainsFunc(t.Mounts(), func(v VolumeRequest) bool { return !v.Reads() })
 }
+
+// NeedsLocalImage reports whether the task has an image that was built or loaded on one node, and that others may lack.
+// For a project that spreads, Cube has checked that they have it.
+func (j *Job) NeedsLocalImage(t *Task) bool {
+	if j.AutoVolumes && !j.Together {
+		return false
+	}
+	return slices.ContainsFunc(t.ImageNames(), func(image *string) bool {
+		_, pin := CutLocalPin(*image)
+		return pin != ""
+	})
+}

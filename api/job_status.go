@@ -19,6 +19,7 @@ const (
 	JobWaiting   = "waiting"   // a periodic or parameterized job
 	JobStopping  = "stopping"  // the job is stopped, but some instances have yet to exit
 	JobDead      = "stopped"   // the job is stopped and has no instances left
+	JobUnknown   = "unknown"   // the cluster has no leader; see MarkUnknown
 
 	JobLastRunFailed = "last-run-failed" // a periodic job whose latest finished run has failed
 	JobBlocked       = "blocked"         // a periodic job whose runs keep being skipped
@@ -32,8 +33,8 @@ const (
 // JobStatuses returns all job statuses, worst first.
 func JobStatuses() []string {
 	return []string{JobFailed, JobUnhealthy, JobBlocked, JobLastRunFailed, JobUpdateFailed, JobDegraded, JobUpdateStuck,
-		JobPending, JobUpdatePaused, JobUpdating, JobStarting, JobRunning, JobQueued, JobWaiting, JobComplete,
-		JobStopping, JobDead}
+		JobUnknown, JobPending, JobUpdatePaused, JobUpdating, JobStarting, JobRunning, JobQueued, JobWaiting,
+		JobComplete, JobStopping, JobDead}
 }
 
 // DeriveStatus computes the job's status from the summary's other fields. The caller passes in the number of

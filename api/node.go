@@ -107,6 +107,7 @@ const (
 	NodeStateDrained    NodeState = "drained"
 	NodeStateIneligible NodeState = "ineligible"
 	NodeStateUnhealthy  NodeState = "unhealthy" // see Node.Unhealthy
+	NodeStateUnknown    NodeState = "unknown"   // see MarkUnknown
 )
 
 // State returns the node's state. A fault takes precedence over the node's status, the status over a drain, and a

@@ -78,7 +78,10 @@ type ServiceInstance struct {
 }
 
 // EndpointCounts counts a service's instances by EndpointState. Total also includes instances that are still starting.
-type EndpointCounts struct{ Healthy, Disconnected, Unhealthy, Total int }
+type EndpointCounts struct {
+	Healthy, Disconnected, Unhealthy, Total int
+	Unknown                                 bool `json:",omitempty"` // only Total is set; see MarkUnknown
+}
 
 // HasStandbys reports whether the task has a routing-only check.
 func (t *Task) HasStandbys() bool {

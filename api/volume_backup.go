@@ -36,6 +36,9 @@ type VolumeBackupPolicy struct {
 	// Continuous is "postgres" to also store the database's write-ahead log, every few seconds. While its job runs,
 	// the database is then never paused.
 	Continuous string `json:",omitempty"`
+	// Rehearse is the time between the rehearsals of a continuous backup. NoRehearsal turns them off.
+	Rehearse    time.Duration `json:",omitempty"`
+	NoRehearsal bool          `json:",omitempty"`
 }
 
 // VolumeBackupSelector narrows down the backups of a volume name. Empty fields select everything.

@@ -15,6 +15,7 @@ const (
 	DefaultVolumeBackupEvery = 6 * time.Hour
 	DefaultVolumeBackupKeep  = 28
 	DefaultMaxPause          = 30 * time.Second
+	DefaultRehearse          = 7 * 24 * time.Hour
 )
 
 const (
@@ -36,6 +37,9 @@ func (p *VolumeBackupPolicy) canonical() *VolumeBackupPolicy {
 		c.NoPause = false // A dump never pauses, so both spellings are the same job.
 	} else if !c.NoPause {
 		c.MaxPause = cmp.Or(c.MaxPause, DefaultMaxPause)
+	}
+	if c.Continuous != "" && !c.NoRehearsal {
+		c.Rehearse = cmp.Or(c.Rehearse, DefaultRehearse)
 	}
 	return &c
 }
@@ -112,7 +116,24 @@ func (r *VolumeRequest) validateBackup(kind JobType) error {
 	if err := r.Backup.validate(); err != nil {
 		return err
 	}
+	if err := r.Backup.validateRehearse(); err != nil {
+		return err
+	}
 	return r.validateContinuous(kind)
+}
+
+func (p *VolumeBackupPolicy) validateRehearse() error {
+	switch {
+	case p.Rehearse == 0:
+		return nil
+	case p.Continuous == "":
+		return errorAt("rehearse", "Cube only rehearses continuous backups by itself: remove rehearse, and use 'cube volume backup rehearse'")
+	case p.NoRehearsal:
+		return errorAt("rehearse", "rehearse must be either a duration or false")
+	case p.Rehearse < time.Minute || p.Rehearse > maxVolumeBackupEvery:
+		return outOfRange("rehearse", time.Minute, maxVolumeBackupEvery, p.Rehearse)
+	}
+	return nil
 }
 
 func (r *VolumeRequest) validateContinuous(kind JobType) error {

@@ -20,6 +20,8 @@ type VolumeData struct {
 	LostNode string               `json:",omitempty"`
 	Size     int64                `json:",omitempty"` // bytes; see NodeVolume.Size
 	Backups  []VolumeBackupStatus `json:",omitempty"`
+	// Rehearsals says when the backups were tried, and how that went.
+	Rehearsals Rehearsals `json:",omitzero"`
 	// Seed is the Source of the seed that would fill a new copy, if there is one.
 	Seed string `json:",omitempty"`
 	// Summary says what would be lost with the node. It is only set in a Simulation.

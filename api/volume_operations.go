@@ -76,8 +76,8 @@ type VolumeView struct {
 	Backups []VolumeBackupStatus `json:",omitempty"`
 	// BackupFault is the worst fault in Backups at the time of the request.
 	BackupFault BackupFault `json:",omitempty"`
-	// Rehearsal is the last rehearsal of its backups.
-	Rehearsal *RehearsalRecord `json:",omitempty"`
+	// Rehearsals says when its backups were tried, and how that went.
+	Rehearsals Rehearsals `json:",omitzero"`
 	// Trash has the volume's earlier data on this node, oldest first. A deleted volume is listed while it has any.
 	Trash []TrashedCopy `json:",omitempty"`
 	// Kept, from CreateVolume, means that the new volume's directory already existed.

@@ -190,7 +190,7 @@ func TestAdviceOnNodeLoss(t *testing.T) {
 	withCluster(t, 2, func(u user) {
 		u.types(0, "volume", "create", "-node", "n1", "data")
 		u.runs(0, fakeTask("db", `volume "data" { destination = "/data" }`))
-		u.comesToShow("(db[0]: its volume data is on that node)", "cluster", "status")
+		u.comesToShow("db stops, and it can't run elsewhere", "cluster", "status")
 		u.comesToShow("db[0] keeps its data in volume data", "operator", "doctor")
 		u.neverShows("Add a node")
 	})

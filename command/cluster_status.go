@@ -18,12 +18,11 @@ func newClusterStatus(m *cli.Meta) *cli.Command {
 		Meta: m, Name: "cluster status",
 		Synopsis: "Show cluster health",
 		Description: `
-Shows the servers, nodes, jobs and reserved resources, and explains the worst problems. Also shows how many servers the
-cluster can lose, and whether it can lose any one node and still run everything.
+Shows the servers, nodes, jobs and reserved resources, and explains the worst problems.
 
-Cube simulates the loss of each node with the real scheduler, unless there is clearly enough free capacity. In a large
-cluster that is nearly full, it only checks the fullest nodes, so the answer can be "unknown". To see what would
-happen without a particular node, use 'cube sim node-down'.`,
+For each machine, it also says what would happen if it died: which sites would stop, whether that would need a command,
+how much data would be lost, and when a restore was last rehearsed. A large cluster gets its worst machines and a
+summary. To see where the instances of one node would go, use 'cube sim node-down'.`,
 		Example: "$ cube cluster status",
 		Flags:   read.Declare,
 		Run: cli.ReadAndShow(&read, "reading cluster status",
@@ -41,6 +40,7 @@ func printCluster(s *cli.Session, f cli.Format, c *api.ClusterStatus) {
 	b.Add("Nodes", "%s", nodesLine(&c.Nodes))
 	b.Add("Jobs", "%s", countsText([]labeledCount{
 		{c.Jobs.Running, "running"},
+		{c.Jobs.Unknown, "unknown"},
 		{c.Jobs.Starting, "starting"},
 		{c.Jobs.Pending, "pending"},
 		{c.Jobs.Degraded, "degraded"},
@@ -64,21 +64,8 @@ func printCluster(s *cli.Session, f cli.Format, c *api.ClusterStatus) {
 		b.Add("Backup", "%s", backupLine(f, t))
 	}
 	s.Print(b.Render(s.Style))
-	if c.NodeLossCheck != nil {
-		paint, summary := cli.Yellow, c.NodeLossCheck.Summary
-		switch c.NodeLossCheck.Tolerated {
-		case api.ToleratedYes:
-			if c.Voters > 1 && c.Spare == 0 { // the check only covers capacity, but nodes are often servers too
-				summary += ". But the cluster cannot lose a server"
-			} else {
-				paint = cli.Green
-			}
-		case api.ToleratedNo:
-			paint = cli.Red
-		}
-		s.Print("\nCan lose any one node: " + s.Style.Paint(paint, cli.Printable(summary)) + "\n")
-	}
 	s.Print(show.RefusedText(f, c.Refused))
+	show.LossForecast(s, c.IfMachineDies)
 	printReserved(s, f, c)
 	printServers(s, f, c)
 	show.Problems(s, c.Problems, c.MoreProblems)
@@ -159,6 +146,7 @@ func backupLine(f cli.Format, t api.BackupTarget) string {
 func nodesLine(n *api.NodeCounts) string {
 	line := countsText([]labeledCount{
 		{n.Ready, "ready"},
+		{n.Unknown, "unknown"},
 		{n.Ineligible, "ineligible"},
 		{n.Initializing, "initializing"},
 		{n.Unhealthy, "unhealthy"},

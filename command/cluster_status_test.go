@@ -33,17 +33,17 @@ func someCluster() *api.ClusterStatus {
 				Reason: "The server's health check failed: no response within 1s."},
 		},
 		MoreProblems: 3,
-		NodeLossCheck: &api.NodeLossCheck{
-			Tolerated: api.ToleratedNo,
-			Summary: "no. Without n2, 2 instances would not fit (web[3]: not enough memory); " +
-				"that goes for 1 of 4 nodes in use",
-			Nodes:   4,
-			Checked: 4,
-			Failing: 1,
-			Critical: []api.NodeLoss{
-				{Name: "n2", Missing: 2, Instance: "web[3]", Lacks: api.Filter{Kind: api.FilterMemory}},
-			},
-		},
+		IfMachineDies: &api.LossForecast{Machines: []api.MachineLoss{
+			{Name: "n1", Outcome: api.LossCommand, Lines: []string{
+				"shop.example.com stops until you run 'cube node recover n1'.",
+				"data_shop loses up to 10s of writes. Restored on n2 2 days ago, in 41s."}},
+			{Name: "n2", Outcome: api.LossStuck, Lines: []string{
+				"blog.example.com stops, and blog can't run elsewhere: not enough memory."}},
+			{Name: "n3", Outcome: api.LossHarmless, Lines: []string{"Nothing stops."}},
+			{Name: "s1", Outcome: api.LossCommand, Lines: []string{
+				"The servers lose their majority, so nothing restarts or recovers until you rebuild the cluster: " +
+					"see 'cube operator raft recover -h'."}},
+		}},
 	}
 }
 
@@ -60,11 +60,11 @@ func TestClusterStatus(t *testing.T) {
 	golden(t, "cluster_status", p.stdout.String())
 	p = newTerminal(t, c)
 	p.cube(0, "cluster", "status", "-json")
-	p.shows(`"Tolerated": "no"`)
+	p.shows(`"Outcome": "stuck"`)
 	p = newTerminal(t, c)
 	p.columns, p.rows = 120, 24
 	p.cube(0, "cluster", "status")
-	p.shows("any one node: " + cli.Red + "no. Without n2")
+	p.shows(cli.Red + "n2")
 	p = newTerminal(t, c)
 	p.cube(1, "cluster", "status", "web")
 	p.complains("takes no arguments")

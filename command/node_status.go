@@ -114,7 +114,7 @@ func printNodes(s *cli.Session, f cli.Format, nodes []*api.NodeView) {
 		case n.Ineligible && (n.EligibilityBy != "" || n.EligibilityReason != ""):
 			notes = append(notes, cli.Printable(name+": "+eligibilityText(f, n)))
 		}
-		for _, problem := range wording.NodeProblems(&n.Node, !n.Connected) {
+		for _, problem := range nodeProblems(n) {
 			notes = append(notes, cli.Printable(name+": "+problem))
 		}
 	}
@@ -133,6 +133,10 @@ func printNodes(s *cli.Session, f cli.Format, nodes []*api.NodeView) {
 	}
 }
 
+func nodeProblems(n *api.NodeView) []string {
+	return wording.NodeProblems(&n.Node, !n.Connected && n.State != api.NodeStateUnknown)
+}
+
 // diskUsed shows what is used instead of what is reserved, because hardly any task reserves disk space.
 func diskUsed(n *api.NodeView) string {
 	if n.Load == nil || n.Load.DiskTotal == 0 || n.Status == api.NodeDown {
@@ -142,7 +146,12 @@ func diskUsed(n *api.NodeView) string {
 }
 
 // runningOn formats the node's running and total instance counts, such as "3/4".
-func runningOn(n *api.NodeView) string { return fmt.Sprintf("%d/%d", n.Running, n.Allocations) }
+func runningOn(n *api.NodeView) string {
+	if n.State == api.NodeStateUnknown {
+		return fmt.Sprintf("?/%d", n.Allocations)
+	}
+	return fmt.Sprintf("%d/%d", n.Running, n.Allocations)
+}
 
 // nodesSummary returns a summary line such as "5 nodes: 4 ready, 1 down; reserved: CPU 3/10, memory 12/40 GiB". Down
 // nodes are excluded from the resource totals.
@@ -154,6 +163,8 @@ func nodesSummary(nodes []*api.NodeView) string {
 		case n.Status == api.NodeDown:
 			c.Down++
 			continue
+		case n.State == api.NodeStateUnknown:
+			c.Unknown++
 		case n.Unhealthy():
 			c.Unhealthy++
 		case n.Status == api.NodeInitializing:
@@ -215,6 +226,9 @@ func eligibilityText(f cli.Format, n *api.NodeView) string {
 
 // nodeStatusOf formats a node's status. Its eligibility is shown separately.
 func nodeStatusOf(n *api.NodeView) string {
+	if n.State == api.NodeStateUnknown {
+		return string(n.State)
+	}
 	if n.Unhealthy() {
 		return string(api.NodeStateUnhealthy)
 	}

@@ -147,11 +147,13 @@ func printNode(s *cli.Session, f cli.Format, n *api.NodeView) {
 	if n.Drain != nil {
 		b.Add("Drain", "%s", show.DrainText(n.Drain, f.Now))
 	}
-	b.Add("Connected", "%s", cli.YesNo(n.Connected))
-	b.Add("Last Contact", "%s", f.Ago(n.LastContact))
-	b.Add("Running", "%d of %s", n.Running, cli.CountOf(n.Allocations, "instance"))
+	if n.State != api.NodeStateUnknown {
+		b.Add("Connected", "%s", cli.YesNo(n.Connected))
+		b.Add("Last Contact", "%s", f.Ago(n.LastContact))
+		b.Add("Running", "%d of %s", n.Running, cli.CountOf(n.Allocations, "instance"))
+	}
 	s.Print(b.Render(s.Style))
-	if list := wording.NodeProblems(&n.Node, !n.Connected); len(list) > 0 {
+	if list := nodeProblems(n); len(list) > 0 {
 		s.Section("Problems")
 		for _, line := range list {
 			s.Print(cli.Printable(line) + "\n")

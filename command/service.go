@@ -170,6 +170,8 @@ func printServiceDetails(s *cli.Session, f cli.Format, services []*api.ServiceVi
 
 func trafficOf(in api.ServiceInstance) string {
 	switch {
+	case in.Reason == string(api.StateUnknown):
+		return in.Reason
 	case !in.InUse:
 		return "no"
 	case in.Reason != "":
@@ -207,4 +209,9 @@ func allowedCallers(v *api.ServiceView) string {
 	return strings.Join(ports, "; ")
 }
 
-func healthyEndpoints(c api.EndpointCounts) string { return fmt.Sprintf("%d/%d", c.Healthy, c.Total) }
+func healthyEndpoints(c api.EndpointCounts) string {
+	if c.Unknown {
+		return "unknown"
+	}
+	return fmt.Sprintf("%d/%d", c.Healthy, c.Total)
+}

@@ -30,7 +30,7 @@ Given a job name (or job/task), shows the job's instances, why any of them are n
 log lines of failing instances. Each instance is followed by the one it replaced. With -verbose,
 all earlier instances are listed.
 
-If the cluster has no leader, the command shows the last known state and a warning.`,
+If the cluster has no leader, the status of whatever was running is "unknown".`,
 		Example: `
 $ cube task status
 $ cube task status web`,
@@ -187,7 +187,7 @@ func printJob(s *cli.Session, f cli.Format, status *api.JobStatus, used show.Usa
 	default:
 		b.Add("Running", "%s", show.RunningOf(sum))
 	}
-	if wording.ShowsHealth(status) {
+	if wording.ShowsHealth(status) && sum.Status != api.JobUnknown {
 		b.Add("Healthy", "%d/%d", sum.Healthy, sum.Desired-sum.Counts.Complete)
 	}
 	b.Add("Submitted", "%s", f.Ago(j.SubmittedAt))

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -26,13 +27,15 @@ func newVolumeBackupRehearse(m *cli.Meta) *cli.Command {
 		Synopsis: "Try a task on a copy of its backup",
 		Description: `
 Restores a copy of a backup, starts the volume's task on it, waits for the task's checks, and reports how long that
-took. A command takes the place of the checks. It runs in the container, and is repeated until it succeeds.
+took. With a continuous backup, Cube reads from the database's tables instead. A command takes the place of both. It
+runs in the container, and is repeated until it succeeds. Only the last 8 KiB of its output are shown.
 
 The container only has a loopback interface, and no sidecars, hooks or access to its node. The task's other volumes are
 copies of their latest backups, or start afresh. Production is not touched, and the copies are deleted afterwards,
 also if you press Ctrl-C.
 
-Exits with code 2 if the rehearsal fails. 'cube volume list' shows the last result.`,
+Exits with code 2 if the rehearsal fails. 'cube volume list' shows the last result. Cube also rehearses each
+continuous backup by itself, once a week.`,
 		Example: `
 $ cube volume backup rehearse data
 $ cube volume backup rehearse data -- psql -U postgres -c 'TABLE orders'`,
@@ -62,7 +65,7 @@ func (o *rehearseFlags) rehearse(ctx context.Context, s *cli.Session, c api.Clus
 	if !done {
 		printRehearsal(s, r)
 	}
-	if err != nil || r.Passed {
+	if err != nil || r.Outcome == api.RehearsalPassed {
 		return err
 	}
 	return cli.ExitCode(cli.ExitNotPlaced)
@@ -79,9 +82,12 @@ func printRehearsal(s *cli.Session, r *api.Rehearsal) {
 	}
 	quote("The program's last output:", r.Log)
 	quote("The command's output:", r.Output)
+	if r.OutputCut > 0 {
+		s.Print(fmt.Sprintf("That is only the end of the output: the first %s were cut\n", api.FormatBytes(r.OutputCut)))
+	}
 	round := func(d time.Duration) string { return brief.Duration(d.Round(100 * time.Millisecond)) }
 	outcome := fmt.Sprintf("passed in %s, of which the restore took %s", round(r.Took), round(r.Restoring))
-	if !r.Passed {
+	if r.Outcome != api.RehearsalPassed {
 		outcome = fmt.Sprintf("failed after %s: %s", round(r.Took), r.Failure)
 	}
 	s.Print(cli.Printable(fmt.Sprintf("The rehearsal of %s on %s %s", r.Instance, r.NodeName, outcome)) + "\n")
@@ -92,13 +98,9 @@ func printRehearsal(s *cli.Session, r *api.Rehearsal) {
 
 // lastRehearsal returns the age and the result of a volume's last rehearsal.
 func lastRehearsal(f cli.Format, v *api.VolumeView) string {
-	r := v.Rehearsal
-	switch {
-	case r == nil:
+	last := cmp.Or(v.Rehearsals.Failed, v.Rehearsals.Passed, v.Rehearsals.Undecided)
+	if last.Outcome == "" {
 		return "never"
-	case r.Passed:
-		return "passed " + f.Ago(r.Time)
-	default:
-		return "failed " + f.Ago(r.Time)
 	}
+	return string(last.Outcome) + " " + f.Ago(last.Time)
 }

@@ -71,7 +71,9 @@ func printVolumeTable(s *cli.Session, f cli.Format, all []*api.VolumeView) {
 		}
 		t.Add(cells...)
 	}
-	showRehearsal := slices.ContainsFunc(all, func(v *api.VolumeView) bool { return v.Rehearsal != nil })
+	showRehearsal := slices.ContainsFunc(all, func(v *api.VolumeView) bool {
+		return v.Rehearsals != api.Rehearsals{}
+	})
 	if showRehearsal {
 		at := slices.Index(t.Header, "Backup") + 1
 		t.Header = slices.Insert(t.Header, at, "Rehearsal")

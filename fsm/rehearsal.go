@@ -1,6 +1,11 @@
 package fsm
 
-import "cube/api"
+import (
+	"time"
+
+	"cube/api"
+	"cube/api/brief"
+)
 
 // openRehearsal launches the one-off job for a rehearsal.
 func (s *state) openRehearsal(parent *api.Job, o *api.RehearsalOrder, who string) Result {
@@ -25,19 +30,39 @@ type RecordRehearsal struct {
 }
 
 func (c *RecordRehearsal) apply(s *state, _ string) Result {
+	result := c.Result
+	result.Failure = brief.Text(result.Failure, maxBackupError)
 	for _, v := range s.volumes.backups.Items() {
 		if lineage, ok := c.Lineages[v.Ref.Name]; ok && lineage == v.Lineage {
-			v.Rehearsal = c.Result
+			v.Rehearsals = v.Rehearsals.With(result)
 			s.putBackedUp(v)
 		}
 	}
 	return s.done()
 }
 
-// LastRehearsal returns the last rehearsal of a volume's backups, or nil if there has been none.
-func (s *Snapshot) LastRehearsal(nodeID, volume string) *api.RehearsalRecord {
-	if v, _ := s.BackedUpVolumeAt(nodeID, volume); !v.Rehearsal.Time.IsZero() {
-		return &v.Rehearsal
+// Rehearsals returns the rehearsals of a volume's backups.
+func (t *tables) Rehearsals(nodeID, volume string) api.Rehearsals {
+	v, _ := t.BackedUpVolumeAt(nodeID, volume)
+	return v.Rehearsals
+}
+
+// RehearsalInterval returns the time between a volume's scheduled rehearsals. It is 0 unless a slot that should run
+// asks for them.
+func (s *Snapshot) RehearsalInterval(v BackedUpVolume) time.Duration {
+	w := v.Writer
+	j := s.Job(w.Job).ForSlot(w.Slot)
+	if j == nil || j.Stopped {
+		return 0
 	}
-	return nil
+	t := j.Task(w.Task)
+	if t == nil || int(w.Slot) >= j.Slots(t) {
+		return 0
+	}
+	for _, r := range t.Volumes {
+		if r.Source == v.Volume && r.Backup != nil {
+			return r.Backup.Rehearse
+		}
+	}
+	return 0
 }

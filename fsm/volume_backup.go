@@ -48,7 +48,7 @@ type BackedUpVolume struct {
 	// Writer is kept for the last backup, which may come after the job was purged.
 	Writer VolumeWriter `json:",omitzero"`
 
-	Rehearsal api.RehearsalRecord `json:",omitzero"` // the last one
+	Rehearsals api.Rehearsals `json:",omitzero"`
 }
 
 // VolumeWriter is the slot that asks for a volume's backups.
@@ -299,7 +299,7 @@ func (s *state) retryVolumeBackups(to string) {
 
 func (s *state) rewindVolumeBackups(r rewind) {
 	for _, v := range s.volumes.backups.Items() {
-		r.past(&v.Rehearsal.Time)
+		r.past(&v.Rehearsals.Passed.Time, &v.Rehearsals.Failed.Time, &v.Rehearsals.Undecided.Time)
 		s.changeStores(v, func(store *VolumeStore) {
 			r.past(&store.Since, &store.LastGood, &store.FailedAt, &store.ReadBack, &store.Stopped,
 				&store.Log.Until, &store.Log.Gap, &store.Log.RolledBack, &store.Newer, &store.Bases.Since)

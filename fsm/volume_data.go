@@ -37,6 +37,7 @@ func (b *RecordVolumeSizes) apply(s *state, _ string) Result {
 func (t *tables) VolumeData(node, volume string) api.VolumeData {
 	d := api.VolumeData{Volume: volume, NodeID: node, Lost: true, LostNode: t.LostNode(node),
 		Backups: t.VolumeBackups(node, volume)}
+	d.Rehearsals = t.Rehearsals(node, volume)
 	var b api.VolumeBinding
 	if bound := t.volumes.bindingsOnNode(node, volume); len(bound) > 0 {
 		b = t.mainBinding(bound)

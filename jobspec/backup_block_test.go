@@ -21,6 +21,11 @@ func TestBackupBlockChangesInPlace(t *testing.T) {
 		`command = ["dump"]`: {Every: 6 * time.Hour, Keep: 28, Command: []string{"dump"}},
 
 		"every = \"1m\"\nkeep = 2\nmax_pause = \"5s\"": {Every: time.Minute, Keep: 2, MaxPause: 5 * time.Second},
+
+		`continuous = "postgres"`: {Every: 6 * time.Hour, Keep: 28, MaxPause: 30 * time.Second, Continuous: "postgres",
+			Rehearse: 7 * 24 * time.Hour},
+		"continuous = \"postgres\"\nrehearse = false": {Every: 6 * time.Hour, Keep: 28, MaxPause: 30 * time.Second,
+			Continuous: "postgres", NoRehearsal: true},
 	} {
 		j := mustParseWeb(t, inVolume("backup {\n"+body+"\n}"))
 		if !api.SameInstance(without.Tasks[0], j.Tasks[0]) || api.DiffJobs(without, j).Kind != api.DiffEdited {
@@ -35,18 +40,21 @@ func TestBackupBlockChangesInPlace(t *testing.T) {
 func TestBackupBlocksThatCannotWork(t *testing.T) {
 	block := func(body string) string { return inVolume("backup {\n" + body + "\n}") }
 	for want, body := range map[string]string{
-		"every must be between":  block(`every = "59s"`),
-		"every must be positive": block(`every = "0s"`),
-		"keep must be":           block(`keep = 0`),
-		"must not be empty":      block(`command = []`),
-		"pause = true is not":    block("command = [\"d\"]\npause = true"),
-		"with command":           block("command = [\"d\"]\nmax_pause = \"1s\""),
-		"with pause = false":     block("pause = false\nmax_pause = \"1s\""),
-		`must be "postgres"`:     block(`continuous = "mysql"`),
-		"never pauses it":        block("continuous = \"postgres\"\npause = false"),
-		"read-only":              inVolume("read_only = true\nbackup {}"),
-		"in a system job":        "type = \"system\"\n" + block(""),
-		"a batch job ends":       "type = \"batch\"\n" + block(`command = ["d"]`),
+		"every must be between":    block(`every = "59s"`),
+		"every must be positive":   block(`every = "0s"`),
+		"keep must be":             block(`keep = 0`),
+		"must not be empty":        block(`command = []`),
+		"pause = true is not":      block("command = [\"d\"]\npause = true"),
+		"with command":             block("command = [\"d\"]\nmax_pause = \"1s\""),
+		"with pause = false":       block("pause = false\nmax_pause = \"1s\""),
+		`must be "postgres"`:       block(`continuous = "mysql"`),
+		"never pauses it":          block("continuous = \"postgres\"\npause = false"),
+		"only rehearses":           block(`rehearse = "24h"`),
+		`"24h", or false`:          block("continuous = \"postgres\"\nrehearse = true"),
+		"rehearse must be between": block("continuous = \"postgres\"\nrehearse = \"1s\""),
+		"read-only":                inVolume("read_only = true\nbackup {}"),
+		"in a system job":          "type = \"system\"\n" + block(""),
+		"a batch job ends":         "type = \"batch\"\n" + block(`command = ["d"]`),
 	} {
 		if _, err := parseWeb(body); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)

@@ -1,6 +1,8 @@
 package jobspec
 
 import (
+	"github.com/zclconf/go-cty/cty"
+
 	"cube/api"
 	"cube/api/brief"
 )
@@ -51,6 +53,7 @@ func (p *parser) readBackup(r *body) *api.VolumeBackupPolicy {
 	r.integer("keep", &policy.Keep, 1, api.MaxVolumeBackupKeep)
 	r.positiveDuration("max_pause", &policy.MaxPause, "allow "+brief.Duration(api.DefaultMaxPause))
 	r.text("continuous", &policy.Continuous)
+	p.readRehearse(r, policy)
 	r.stringList("command", &policy.Command, 0)
 	if a := r.attr("command"); a != nil && len(policy.Command) == 0 && !r.hasErrors() {
 		p.addf(a.Expr.Range(), "command must not be empty; remove it to back up the volume's files")
@@ -62,4 +65,18 @@ func (p *parser) readBackup(r *body) *api.VolumeBackupPolicy {
 	}
 	policy.NoPause = !pause
 	return policy
+}
+
+func (p *parser) readRehearse(r *body, policy *api.VolumeBackupPolicy) {
+	v, rng, ok := r.value("rehearse", 0)
+	switch {
+	case !ok:
+		return
+	case v.RawEquals(cty.False):
+		policy.NoRehearsal = true
+	case v.Type() == cty.String:
+		r.positiveDuration("rehearse", &policy.Rehearse, "rehearse once a week, or set it to false")
+	default:
+		p.addf(rng, `rehearse must be a quoted duration, such as "24h", or false`)
+	}
 }

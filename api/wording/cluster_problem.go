@@ -172,7 +172,7 @@ func NoLeaderProblem(c *api.ClusterStatus) api.Problem {
 	p := api.Problem{Kind: api.KindNoLeader,
 		Object: api.ProblemServer, Severity: api.SeverityError, Summary: "The cluster has no leader",
 		Reason: "The servers are electing a leader.",
-		Hint:   "Running instances are not affected, but nothing can be changed."}
+		Hint:   "Cube can't tell what runs, and can't change or replace anything."}
 	if c.Healthy > c.Voters/2 {
 		p.Summary = "This server doesn't hear from the leader"
 		p.Reason = "The other servers have a leader, but it doesn't get through to this one."

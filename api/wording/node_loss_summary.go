@@ -17,23 +17,7 @@ func NodeLossCheck(s *api.NodeLossCheck) string {
 			instance = "in another namespace"
 		}
 		line := fmt.Sprintf("no. Without %s, %s would not fit (%s", l.Name, count(l.Missing, "instance"), instance)
-		switch {
-		case l.Lacks.Kind == api.FilterReady:
-			line += ": no other node is ready"
-		case l.Lacks.Kind == api.FilterVolumeData && l.Lacks.Name == "":
-			line += ": no other node has its data"
-		case l.Lacks.Kind == api.FilterVolumeData:
-			line += ": its volume " + l.Lacks.Name + " is on that node"
-		case l.Lacks.Kind == api.FilterHostPath:
-			line += ": it has written to a host path of that node"
-		case l.Lacks.Kind == api.FilterWriteLock:
-			line += ": it must be the only writer of shared directory " + l.Lacks.Name
-		case l.Lacks.Kind.Numeric():
-			line += ": not enough " + resource(l.Lacks)
-		case l.Lacks.Kind != "":
-			line += ": " + Filter(l.Lacks)
-		}
-		line += ")"
+		line += whyNoNode(l.Lacks) + ")"
 		switch {
 		case s.Checked < s.Nodes:
 			line += fmt.Sprintf(
@@ -53,4 +37,25 @@ func NodeLossCheck(s *api.NodeLossCheck) string {
 		s.WorstLoss.Percent,
 		s.WorstLoss.Resource,
 	)
+}
+
+// whyNoNode continues a sentence with a colon and what the best other node lacks. It is empty if that isn't known.
+func whyNoNode(lacks api.Filter) string {
+	switch {
+	case lacks.Kind == api.FilterReady:
+		return ": no other node is ready"
+	case lacks.Kind == api.FilterVolumeData && lacks.Name == "":
+		return ": no other node has its data"
+	case lacks.Kind == api.FilterVolumeData:
+		return ": its volume " + lacks.Name + " is on that node"
+	case lacks.Kind == api.FilterHostPath:
+		return ": it has written to a host path of that node"
+	case lacks.Kind == api.FilterWriteLock:
+		return ": it must be the only writer of shared directory " + lacks.Name
+	case lacks.Kind.Numeric():
+		return ": not enough " + resource(lacks)
+	case lacks.Kind != "":
+		return ": " + Filter(lacks)
+	}
+	return ""
 }

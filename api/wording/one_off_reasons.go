@@ -24,5 +24,5 @@ var oneOffTexts = map[reason.Kind]string{
 	reason.VolumesLent:        "{1} stays stopped while {2} writes to its volumes",
 	reason.VolumesKept:        "{1} is not stopped, because {2} could not start in its place. For the reasons, run 'cube task explain {2}'",
 	reason.ConsoleNotPlaced:   "no node could run the container within {1}",
-	reason.ConsoleUnattended:  "'cube task exec' is not connected",
+	reason.ConsoleUnattended:  "its session or rehearsal is over",
 }

@@ -142,6 +142,8 @@ func (s *Service) runConsole(ctx context.Context, id api.ID, request *driver.Exe
 	switch {
 	case exit.stopped:
 		return -1, api.Errorf(api.CodeConflict, "the container was stopped: %s", wording.Reason(exit.status.Message))
+	case exit.rehearsal && reason.NodeRanOut(exit.status.Message): // That is not the backup's fault.
+		return -1, api.Errorf(api.CodeUnavailable, "%s", wording.Reason(exit.status.Message))
 	case exit.rehearsal && exit.status.StartedAt == 0:
 		// The backup may be why the container didn't start, so report an exit code instead of an error.
 		fmt.Fprint(request.Stderr, wording.Reason(exit.status.Message))

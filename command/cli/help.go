@@ -3,6 +3,7 @@ package cli
 import (
 	"flag"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/charmbracelet/x/ansi"
@@ -83,10 +84,20 @@ func WriteParagraphs(b *strings.Builder, text string) {
 
 // wrap word-wraps text to the given width, breaking only at spaces. We can't use ansi.Wordwrap because it also splits
 // flag names at hyphens.
-func wrap(text string, width int) []string {
+func wrap(text string, width int) []string { return fill(strings.Fields(text), width) }
+
+// adviceWord matches a word. A quoted command counts as one.
+var adviceWord = regexp.MustCompile(`'cube [^']*'\S*|\S+`)
+
+// WrapAdvice word-wraps text to the given width. It keeps each quoted command on one line, so that it can be pasted.
+func WrapAdvice(text string, width int) []string {
+	return fill(adviceWord.FindAllString(text, -1), width)
+}
+
+func fill(words []string, width int) []string {
 	var lines []string
 	line := ""
-	for _, word := range strings.Fields(text) {
+	for _, word := range words {
 		if line != "" && ansi.StringWidth(line)+1+ansi.StringWidth(word) > width {
 			lines = append(lines, line)
 			line = ""

@@ -41,7 +41,7 @@ func (s Style) State(word string) string {
 		"restarting":
 		return s.Paint(Red, word)
 	case "pending", "preparing", "initializing", "blocked", "ineligible", "draining", "drained", "left", "updating",
-		"update-paused", "starting", "stopping":
+		"update-paused", "starting", "stopping", "unknown":
 		return s.Paint(Yellow, word)
 	}
 	return word

@@ -26,6 +26,9 @@ func Jobs(s *cli.Session, f cli.Format, jobs []*api.JobSummary) {
 
 // RunningOf formats the running and desired instance counts, such as "2/3". Completed instances count as running.
 func RunningOf(j *api.JobSummary) string {
+	if j.Status == api.JobUnknown {
+		return fmt.Sprintf("?/%d", j.Desired)
+	}
 	running := j.Counts.Running + j.Answering + j.Counts.Complete
 	if j.Unconfirmed > 0 {
 		return fmt.Sprintf("%d/%d (%d unconfirmed)", running, j.Desired, j.Unconfirmed)

@@ -25,7 +25,7 @@ func (u *rollingUpdate) disruptions(f *api.JobForecast) (found []api.Disruption)
 		replaces := func(o api.TaskForecast) bool { return o.Task == name && o.Replace > 0 }
 		replaced := slices.ContainsFunc(f.Tasks, replaces)
 		interrupted := u.down[taskOf{f.Name, name}] || (replaced && !handsOver(old, u.Job(f.Name), t))
-		if interrupted && isCalled(old, t) {
+		if interrupted && IsCalled(old, t) {
 			found = append(found, api.Disruption{Kind: u.kindOf(f.Name, name), Job: f.Name, Task: name})
 		}
 	}
@@ -91,6 +91,16 @@ func sitesOf(t *api.Task) (sites []site) {
 	return sites
 }
 
+// Sites returns the routes and ports through which visitors reach a task's instances; see api.Disruption.Site.
+func Sites(t *api.Task) (names []string) {
+	for _, s := range sitesOf(t) {
+		if s.port != "" {
+			names = append(names, s.name)
+		}
+	}
+	return names
+}
+
 // findSite returns the submitted task that has a site. The job is nil if there is none.
 func (u *rollingUpdate) findSite(name string) (*api.Job, *api.Task, site) {
 	for _, job := range u.names {
@@ -137,9 +147,9 @@ func handsOver(old, next *api.Job, t *api.Task) bool {
 	return !onOwnNetworks || (len(sitesOf(t)) > 0 && !slices.Contains(old.Callees, t.Name))
 }
 
-// isCalled reports whether other tasks may call t while they serve a visitor. Outside of Compose, its ports say so. A
+// IsCalled reports whether other tasks may call t while they serve a visitor. Outside of Compose, its ports say so. A
 // Compose service needn't declare any, and a worker often has those of the web service's image.
-func isCalled(j *api.Job, t *api.Task) bool {
+func IsCalled(j *api.Job, t *api.Task) bool {
 	switch {
 	case j.MustComplete(t):
 		return false

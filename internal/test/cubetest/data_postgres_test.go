@@ -128,10 +128,15 @@ func (d programDriver) servePostgres(h driver.Handle, wire *pgproto3.Backend) {
 	if _, err := wire.ReceiveStartupMessage(); err != nil {
 		return
 	}
+	connected, rows := d.database(h)
+	if d.programs.replaying.Load() && len(rows) == 0 {
+		wire.Send(&pgproto3.ErrorResponse{Severity: "FATAL", Code: "57P03"})
+		_ = wire.Flush() // The caller tries again either way.
+		return
+	}
 	ready := &pgproto3.ReadyForQuery{TxStatus: 'I'}
 	wire.Send(&pgproto3.AuthenticationOk{})
 	wire.Send(ready)
-	connected, _ := d.database(h)
 	for wire.Flush() == nil {
 		message, err := wire.Receive()
 		if err != nil {
@@ -141,9 +146,13 @@ func (d programDriver) servePostgres(h driver.Handle, wire *pgproto3.Backend) {
 		case *pgproto3.CopyDone:
 			wire.Send(ready)
 		case *pgproto3.Query:
+			if answer := d.answerInRehearsal(m.String); answer != nil {
+				wire.Send(answer)
+				wire.Send(ready)
+				continue
+			}
 			p, rows := d.database(h)
-			ended := p != connected || len(rows) == 0
-			if ended && m.String != "SELECT" { // That is all that a rehearsal is asked.
+			if p != connected || len(rows) == 0 {
 				return
 			}
 			if strings.Contains(m.String, "pg_backup_start") && p.checkpoint() != nil {

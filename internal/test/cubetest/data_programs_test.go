@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"cube/api"
@@ -28,6 +29,9 @@ const (
 // programs gives life to the instances of the fake engines. Each is a database that appends rows to a file in each of
 // the directories in $PATHS. It starts over if it finds no file.
 type programs struct {
+	// While these are set, a rehearsal's database refuses connections, or fails to read its tables.
+	replaying, badTables atomic.Bool
+
 	dataModel *dataModel
 	mu        sync.Mutex // guards the fields below, and the files
 	all       []*program

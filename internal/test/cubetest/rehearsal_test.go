@@ -11,6 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/jackc/pgx/v5/pgproto3"
+
 	"cube/agent/server/storage/backup"
 	"cube/api"
 	"cube/client/driver"
@@ -33,6 +35,18 @@ func (d programDriver) rehearse(c *driver.Config) error {
 	}
 	if !found || len(c.Ports) > 0 {
 		d.programs.dataModel.fail("a rehearsal starts without its data, or with ports: %+v", c)
+	}
+	return nil
+}
+
+// answerInRehearsal returns nil unless the query is one of a rehearsal.
+func (d programDriver) answerInRehearsal(query string) pgproto3.BackendMessage {
+	readsTables := strings.Contains(query, "FROM ONLY")
+	switch {
+	case readsTables && d.programs.badTables.Load():
+		return &pgproto3.ErrorResponse{Severity: "ERROR", Code: "XX001", Message: "could not read block 0"}
+	case readsTables, query == "SELECT", strings.HasPrefix(query, "SELECT datname"):
+		return &pgproto3.DataRow{Values: [][]byte{[]byte("shop")}}
 	}
 	return nil
 }
@@ -62,6 +76,7 @@ func TestRehearsal(t *testing.T) {
 		o.expect(1, rehearse+"-backup nothing db-data -- echo", "has no backup")
 		o.expect(1, rehearse+"db-data -- typo", "typo not found")
 		o.expect(0, rehearse+"-node "+o.dataOf(db).machine+" db-data -- echo 42 rows", "42 rows", "passed in")
+		o.expect(0, rehearse+"db-data -- echo "+strings.Repeat("row ", 3000), "only the end of the output")
 		o.expect(0, "volume list", " Rehearsal ", "passed")
 		o.expect(2, rehearse+"-timeout 5s db-data -- exit 3", "within 5s", "code 3")
 		o.expect(0, "volume list", "failed")
@@ -74,7 +89,7 @@ func TestRehearsal(t *testing.T) {
 				type    = "exec"
 				command = ["echo"]
 			}`))
-		o.expect(0, rehearse+"-json shop:checked", `"Passed": true`, "cache_checked_shop has no backup")
+		o.expect(0, rehearse+"-json shop:checked", `"Outcome": "passed"`, "cache_checked_shop has no backup")
 		_, err := o.ViewerOf("shop").RehearseVolumeBackup(o.t.Context(), "shop:checked", api.RehearsalRequest{}, nil,
 			api.WriteMeta{})
 		if api.CodeOf(err) != api.CodeForbidden {

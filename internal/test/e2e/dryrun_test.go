@@ -115,7 +115,7 @@ func TestClusterStatus(t *testing.T) {
 		return s.Voters == 3 && s.Healthy == 3 && s.Spare == 1 && s.Nodes.Ready == 3 &&
 			s.NodeLossCheck.Tolerated == api.ToleratedYes
 	})
-	if !strings.Contains(text, "3 of 3 voters healthy, can lose 1") || !strings.Contains(text, "any one node: yes") {
+	if !strings.Contains(text, "3 of 3 voters healthy, can lose 1") || !strings.Contains(text, "Nothing stops.") {
 		t.Errorf("cluster status of an idle cluster:\n%s", text)
 	}
 	// With an instance on every node, no node can take another one.
@@ -123,8 +123,7 @@ func TestClusterStatus(t *testing.T) {
 	text = status(func(s *api.ClusterStatus) bool {
 		return s.NodeLossCheck.Tolerated == api.ToleratedNo && s.NodeLossCheck.Failing == 3
 	})
-	if !strings.Contains(text, ": constraint distinct_hosts)") ||
-		!strings.Contains(text, "that goes for 3 of 3 nodes in use") {
+	if strings.Count(text, "can't run elsewhere: constraint distinct_hosts.") != 3 {
 		t.Errorf("cluster status with a task on distinct hosts:\n%s", text)
 	}
 	leader := f.leader().name

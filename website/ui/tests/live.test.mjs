@@ -180,6 +180,7 @@ test('a tab survives the loss of the leader, of the quorum and of its own server
   await page.reload();
   await route(page, 'elected').waitFor();
   await freshness(page, 'stale').waitFor();
+  await page.getByRole('row', { name: /elected.test .* unknown/ }).waitFor();
 
   await agent.kill();
   await page.getByText('Disconnected.').waitFor();

@@ -25,12 +25,17 @@ type Lookup[T any] struct {
 // Read executes a query. Unless q.Stale is set, reads are linearizable: the result reflects every write acknowledged
 // before the query arrived. To guarantee this, the leader reads first and then verifies its leadership. If the order
 // were reversed, a new leader could acknowledge a write between the two steps.
+//
+// Without a leader, the result of a stale read goes through api.MarkUnknown, so Get must not return shared views.
 func Read[T any](ctx context.Context, r *Replica, q api.Query,
 	l Lookup[T]) (result T, meta api.ReadMeta, err error) {
 	meta, err = r.read(ctx, q, l.Keys, func(s *fsm.Snapshot) (err error) {
 		result, err = l.Get(s)
 		return err
 	})
+	if _, _, hasLeader := r.LeaderInfo(); err == nil && q.Stale && !hasLeader {
+		api.MarkUnknown(result)
+	}
 	return result, meta, err
 }
 

@@ -21,6 +21,7 @@ func BackedUpData(p *api.Permissions, s *fsm.Snapshot, bindings []api.VolumeBind
 		seen[b.VolumeID] = true
 		if d := s.VolumeData(b.NodeID, b.Volume); len(d.Backups) > 0 && p.Sees(d.Job) {
 			d.Backups = FilterVolumeBackups(p, d.Backups)
+			d.Rehearsals = FilterRehearsals(p, d.Rehearsals)
 			out = append(out, d)
 		}
 	}
@@ -38,6 +39,10 @@ func BackupProblems(p *api.Permissions, s *fsm.Snapshot, bindings []api.VolumeBi
 			out = append(out, problem)
 		}
 		if problem, ok := wording.LogGapProblem(&d, now); ok {
+			out = append(out, problem)
+		}
+		v, _ := s.BackedUpVolumeAt(d.NodeID, d.Volume)
+		if problem, ok := wording.RehearsalProblem(&d); ok && s.RehearsalInterval(v) > 0 {
 			out = append(out, problem)
 		}
 	}
@@ -76,4 +81,12 @@ func FilterVolumeBackups(p *api.Permissions, stores []api.VolumeBackupStatus) []
 		}
 	}
 	return stores
+}
+
+// FilterRehearsals hides why a rehearsal has failed, which may name a store, unless the caller sees all namespaces.
+func FilterRehearsals(p *api.Permissions, r api.Rehearsals) api.Rehearsals {
+	if !p.SeesAll() && r.Failed.Failure != "" {
+		r.Failed.Failure = "for details, start a rehearsal or ask an operator"
+	}
+	return r
 }

@@ -104,14 +104,14 @@ func (t *throttled[T]) run(ctx context.Context) error {
 // cache holds the parts of the status and metrics that require scanning instances. They are computed for all
 // namespaces and filtered for each caller, so their cost doesn't depend on the number of callers.
 type cache struct {
-	nodeLoss *throttled[*api.NodeLossCheck]
+	nodeLoss *throttled[nodeLosses]
 	problems *throttled[[]api.Problem]
 	jobs     *throttled[[]*JobMetrics]
 	fineJobs map[string]uint64 // see jobs.Problems; only used while problems is being computed
 }
 
 func newCache() *cache {
-	return &cache{nodeLoss: newThrottled[*api.NodeLossCheck](), problems: newThrottled[[]api.Problem](),
+	return &cache{nodeLoss: newThrottled[nodeLosses](), problems: newThrottled[[]api.Problem](),
 		jobs: newThrottled[[]*JobMetrics]()}
 }
 

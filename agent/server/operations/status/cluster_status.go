@@ -60,11 +60,16 @@ func (s *Service) summary(ctx context.Context, q api.Query) (*api.ClusterStatus,
 	if err != nil {
 		return nil, nil, api.ReadMeta{}, err
 	}
-	out.NodeLossCheck = filterNodeLoss(p, loss)
+	out.NodeLossCheck = filterNodeLoss(p, loss.check)
 	out.NodeLossCheck.Summary = wording.NodeLossCheck(out.NodeLossCheck)
 	out.Refused = s.dispatcher.ForeignClients(out.Cluster)
 	out.Backups = s.cfg.Backups(ctx)
 	s.addServers(ctx, out)
+	if out.Leader == "" {
+		api.MarkUnknown(out)
+	} else {
+		out.IfMachineDies = forecastLosses(p, snapshot, out, loss.outages, s.nodeOf, s.replica.Time())
+	}
 	return out, snapshot, meta, nil
 }
 

@@ -108,7 +108,7 @@ func (s *Service) ClusterMetrics(ctx context.Context) (*ClusterMetrics, error) {
 	r := s.cache.nodeLoss.latest.Load()
 	recent := r != nil && time.Since(r.at) < nodeLossMetricAge
 	if mayLag && recent {
-		m.NodeLossTolerated = r.value.Tolerated
+		m.NodeLossTolerated = r.value.check.Tolerated
 		return m, nil
 	}
 	o := s.scheduling.Options(s.dispatcher.Directory(l).Loads(time.Now()))
@@ -116,7 +116,7 @@ func (s *Service) ClusterMetrics(ctx context.Context) (*ClusterMetrics, error) {
 	if err != nil {
 		return nil, err
 	}
-	m.NodeLossTolerated = loss.Tolerated
+	m.NodeLossTolerated = loss.check.Tolerated
 	return m, nil
 }
 

@@ -82,8 +82,8 @@ func TestRememberedJobsAreScannedAgainWhenTheyChange(t *testing.T) {
 	}
 }
 
-// BenchmarkClusterStatus measures the parts of the status with 5,000 nodes and a million instances. Only the counts are
-// computed for each request.
+// BenchmarkClusterStatus measures the parts of the status with 5,000 nodes and a million instances. Only the counts and
+// the forecast are computed for each request.
 func BenchmarkClusterStatus(b *testing.B) {
 	h := newHealthyState(b, 5000, 10_000)
 	_, fine := h.inspect(nil)
@@ -93,6 +93,14 @@ func BenchmarkClusterStatus(b *testing.B) {
 		"no job changed":   func() { h.inspect(fine) },
 		"node loss": func() {
 			whatif.CheckNodeLoss(b.Context(), h.Snapshot(), maxSimulations, scheduler.Options{})
+		},
+		"outages": func() {
+			s := h.Snapshot()
+			withSites(s, whatif.Outages(s, s.Jobs(), maxListedMachines, scheduler.Options{}))
+		},
+		"forecast": func() {
+			forecastLosses(owner, h.Snapshot(), &api.ClusterStatus{NodeLossCheck: &api.NodeLossCheck{}}, nil, nil,
+				time.Now())
 		},
 	} {
 		b.Run(name, func(b *testing.B) {

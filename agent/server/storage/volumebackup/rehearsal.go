@@ -73,7 +73,7 @@ func (s *Service) RehearseVolumeBackup(ctx context.Context, name string, request
 	r := &rehearsal{Service: s, request: request, progress: progress}
 	err = r.plan(ctx, stores, name)
 	if err == nil {
-		err = r.run(ctx, w)
+		err = r.run(ctx, r.userOrigin(w))
 	}
 	if err != nil {
 		return nil, orLeaderChange(ctx, stores, err)
@@ -185,11 +185,16 @@ func (r *rehearsal) checkTask(j *api.Job, t *api.Task) error {
 	case j.Type.Completes():
 		return api.Errorf(api.CodeNotSupported, "a rehearsal needs a program that keeps running, but %q is a %s job",
 			j.Name, j.Type)
-	case len(r.request.Command)+len(t.Checks)+len(t.DefaultChecks(j.Type)) == 0:
+	case len(r.request.Command)+len(t.Checks)+len(t.DefaultChecks(j.Type)) == 0 && !r.isPostgreSQL():
 		return api.Errorf(api.CodeInvalid, "task %s has no checks: after --, give a command that reads its data",
 			t.Name)
 	}
 	return nil
+}
+
+// isPostgreSQL reports whether one of the backups is continuous.
+func (r *rehearsal) isPostgreSQL() bool {
+	return slices.ContainsFunc(r.backups, func(m *manifest) bool { return m.Log != nil })
 }
 
 func (r *rehearsal) noteDifferences(t *api.Task) {
@@ -200,7 +205,7 @@ func (r *rehearsal) noteDifferences(t *api.Task) {
 		r.note("It ran without its sidecars and hooks")
 	}
 	asksProgram := func(c api.Check) bool { return c.Type != api.CheckTCP && c.Type != api.CheckImage }
-	if len(r.request.Command) == 0 && !slices.ContainsFunc(t.Checks, asksProgram) {
+	if len(r.request.Command) == 0 && !slices.ContainsFunc(t.Checks, asksProgram) && !r.isPostgreSQL() {
 		r.note("Its checks may pass before the program has read its data. To be sure, give a command after --")
 	}
 }
@@ -242,16 +247,19 @@ func (r *rehearsal) addBackup(m *manifest) error {
 	return nil
 }
 
-// run launches the job, and records the result.
-func (r *rehearsal) run(ctx context.Context, w api.WriteMeta) error {
+func (r *rehearsal) userOrigin(w api.WriteMeta) replica.Origin {
 	program := ""
 	if len(r.request.Command) > 0 {
 		program = r.request.Command[0] // Don't log the arguments, which may hold a password.
 	}
 	w = auditlog.About(w, r.backups[0].fullName(), auditlog.Fields("backup", r.backups[0].ID[:8], "command", program))
 	w.RequestID = "" // A retry needs a new job, because the job of an earlier attempt has ended with that attempt.
-	launched, err := r.replica.Apply(&fsm.LaunchJob{Request: launch.Request{Name: r.parent, Rehearsal: &r.order}},
-		replica.UserOrigin(w))
+	return replica.UserOrigin(w)
+}
+
+// run launches the job, and records the result if it says something about the backup.
+func (r *rehearsal) run(ctx context.Context, by replica.Origin) error {
+	launched, err := r.replica.Apply(&fsm.LaunchJob{Request: launch.Request{Name: r.parent, Rehearsal: &r.order}}, by)
 	if err != nil {
 		return err
 	}
@@ -261,15 +269,19 @@ func (r *rehearsal) run(ctx context.Context, w api.WriteMeta) error {
 		_, _ = r.replica.Apply(&fsm.StopJob{Name: job}, origin) // Otherwise, it expires.
 		return err
 	}
+	r.result.Outcome = api.RehearsalPassed
 	err = r.restoreAndTest(ctx)
 	if err != nil {
 		_, testFailed := errors.AsType[notPassed](err)
 		if !testFailed || ctx.Err() != nil {
 			return err
 		}
+		if err := r.checkCluster(ctx); err != nil {
+			return err
+		}
+		r.result.Outcome = api.RehearsalFailed
 		r.result.Failure = err.Error()
 	}
-	r.result.Passed = err == nil
 	r.result.Time = r.replica.Time()
 	record := &fsm.RecordRehearsal{Lineages: map[string]string{}, Result: r.result.RehearsalRecord}
 	latest := r.request.Backup == "latest" && r.request.At.IsZero()
@@ -283,6 +295,20 @@ func (r *rehearsal) run(ctx context.Context, w api.WriteMeta) error {
 	}
 	_, err = r.replica.Apply(record, origin)
 	return err
+}
+
+// checkCluster tells a backup that doesn't work from a node or a store that has failed under the rehearsal.
+func (r *rehearsal) checkCluster(ctx context.Context) error {
+	limited, cancel := context.WithTimeout(ctx, pingTimeout)
+	defer cancel()
+	n := r.replica.Snapshot().Node(r.row.Node)
+	if !r.dispatcher.Reaches(n) || n.Unhealthy() || r.worker.Ping(limited) != nil {
+		return api.Errorf(api.CodeConflict, "node %s failed during the rehearsal", r.result.NodeName)
+	}
+	if !r.order.Scheduled { // A user learns more from the store's own error.
+		return nil
+	}
+	return r.checkStores(ctx, r.backups[0].fullName())
 }
 
 func (r *rehearsal) awaitPlacement(ctx context.Context, job string) (err error) {
@@ -424,6 +450,13 @@ func (r *rehearsal) test(ctx context.Context) error {
 	if len(r.request.Command) > 0 {
 		return r.repeatCommand(ctx)
 	}
+	if r.isPostgreSQL() {
+		r.say("reading its tables")
+		if err := walarchive.ReadTables(ctx, r.instance(r.row)); err != nil {
+			return notPassed{fmt.Errorf("the query failed: %w", err)}
+		}
+		return nil
+	}
 	r.say("waiting for its checks")
 	if r.await(ctx, func(a *model.AllocationRow) bool { return a.Health == api.HealthHealthy }) {
 		return nil
@@ -433,7 +466,7 @@ func (r *rehearsal) test(ctx context.Context) error {
 
 // awaitReplay waits until PostgreSQL has replayed its log. A check of its port passes long before that.
 func (r *rehearsal) awaitReplay(ctx context.Context) error {
-	if !slices.ContainsFunc(r.backups, func(m *manifest) bool { return m.Log != nil }) {
+	if !r.isPostgreSQL() {
 		return nil
 	}
 	r.say("waiting for PostgreSQL to replay its log")
@@ -483,10 +516,10 @@ func (r *rehearsal) repeatCommand(ctx context.Context) error {
 		case err != nil:
 			r.say(err.Error())
 		case code == 0:
-			r.result.Output = output.String()
+			r.result.Output, r.result.OutputCut = output.String(), output.Cut()
 			return nil
 		default:
-			r.result.Output = output.String()
+			r.result.Output, r.result.OutputCut = output.String(), output.Cut()
 			text := fmt.Sprintf("the command exited with code %d: %s", code, brief.Text(joinLines(output.String()), 200))
 			r.say(strings.TrimSuffix(text, ": "))
 		}

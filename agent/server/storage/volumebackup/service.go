@@ -71,12 +71,13 @@ func New(r *replica.Replica, keyring *keyring.Service, audit *audit.Service, dis
 		logger: logger.Named("backup"), suspects: make(chan *manifest, maxSuspects)}
 }
 
-// Lead runs the backups and checks when they are due.
+// Lead runs the backups, checks and rehearsals when they are due.
 func (s *Service) Lead(l *replica.Leadership) {
 	schedule := &scheduleLoop{State: s.replica.LoopState("volume-backup"), stores: s.addresses, work: s.runDue,
 		followLogs: s.followLogs, baseDue: s.baseDue}
 	l.Go(schedule.Run)
 	l.Go(s.verifySuspects)
+	l.Go(s.rehearseWhenDue)
 }
 
 // read runs work that reads a backup. If that runs into damage, the repository is checked. The error itself proves

@@ -30,6 +30,7 @@ func (s *Service) Inspect(ctx context.Context, suspected []api.Loss, c api.Conse
 		l := &suspected[i]
 		l.Message = wording.Loss(l)
 		l.Data.Backups = nil // Not every caller may see the stores.
+		l.Data.Rehearsals = api.Rehearsals{}
 		switch l.Kind {
 		case api.LossSecondWriter:
 			probes.Go(func() { disproved[i] = !s.mayStillWrite(ctx, snapshot, l, c) })

@@ -26,7 +26,7 @@ func (s *Service) ListVolumes(ctx context.Context, q api.Query) ([]*api.VolumeVi
 				if !slices.ContainsFunc(v.Bindings, isHidden) {
 					v.Backups = view.FilterVolumeBackups(p, snapshot.VolumeBackups(v.NodeID, v.Name))
 					v.BackupFault, _ = api.WorstBackupFault(v.Backups, s.replica.Time())
-					v.Rehearsal = snapshot.LastRehearsal(v.NodeID, v.Name)
+					v.Rehearsals = view.FilterRehearsals(p, snapshot.Rehearsals(v.NodeID, v.Name))
 				}
 			}
 			return filterVolumes(p, all), nil

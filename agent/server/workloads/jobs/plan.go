@@ -178,6 +178,7 @@ func (s *Service) lostData(p *api.Permissions, snapshot *fsm.Snapshot, steps []w
 		seen[n.ID] = true
 		for _, d := range snapshot.DataOnNode(n) {
 			d.Backups = view.FilterVolumeBackups(p, d.Backups)
+			d.Rehearsals = view.FilterRehearsals(p, d.Rehearsals)
 			d.Summary = wording.DataLoss(&d, s.replica.Time())
 			out = append(out, d)
 		}

@@ -12,6 +12,7 @@ const statuses: Record<Tone, string[]> = {
     'disconnected',
     'reverted',
     'unplaced',
+    'unknown',
   ],
   error: ['failed', 'failing', 'degraded', 'unhealthy', 'update-failed', 'last-run-failed', 'blocked', 'down', 'lost'],
   busy: ['pending', 'preparing', 'starting', 'stopping', 'updating', 'initializing'],

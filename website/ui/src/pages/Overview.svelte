@@ -1,4 +1,4 @@
-<!-- The first screen. It answers "is anything wrong?", "how are the sites?" and "can we lose a node?". -->
+<!-- The first screen. It answers "is anything wrong?", "how are the sites?" and "what if a machine dies?". -->
 <script lang="ts">
   import Card from '../components/Card.svelte';
   import Command from '../components/Command.svelte';
@@ -11,7 +11,7 @@
   import type { ClusterStatus } from '../lib/schema';
   import Capacity from './overview/Capacity.svelte';
   import Counts from './overview/Counts.svelte';
-  import NodeLoss from './overview/NodeLoss.svelte';
+  import MachineLoss from './overview/MachineLoss.svelte';
   import Problems from './overview/Problems.svelte';
   import Sites from './overview/Sites.svelte';
   import RecentEvents from '../components/RecentEvents.svelte';
@@ -45,12 +45,10 @@
       {/if}
       <Sites />
       <Counts {status} />
+      <MachineLoss forecast={status.IfMachineDies} />
       <div class="details">
         <RecentEvents />
-        <div class="stack">
-          <NodeLoss check={status.NodeLossCheck} nodes={status.Nodes.Total} />
-          <Capacity {status} />
-        </div>
+        <Capacity {status} />
       </div>
     {/snippet}
   </Load>
@@ -60,6 +58,7 @@
   .details {
     display: grid;
     grid-template-columns: repeat(2, minmax(0, 1fr));
+    align-items: start;
     gap: var(--space-4);
   }
   @media (max-width: 860px) {

@@ -27,7 +27,7 @@
   {:else if outdated.length > 0}
     <Notice tone="warning">
       <strong role="alert">{sentence(outdated[0].why)}.</strong>
-      Showing data as of {timeOfDay(asOf)} ({duration(now() - asOf)} ago). Instances keep running. {cause}
+      Showing data as of {timeOfDay(asOf)} ({duration(now() - asOf)} ago). {cause}
     </Notice>
   {/if}
 </div>

@@ -73,7 +73,7 @@
           <strong>
             {clientOnly ? 'This client is not connected to a server.' : 'The servers are not responding.'}
           </strong>
-          Instances keep running. You can sign in when the servers are back.
+          You can sign in when the servers are back.
           <a href="/docs/troubleshooting">Troubleshooting</a>
         </Notice>
       {/if}

@@ -31,7 +31,8 @@ export const statesOf = ({
   failing: Failing,
   unhealthy: Unhealthy,
   [Status === 'running' || Status === 'queued' ? 'queued' : 'unplaced']: c.Queued,
-  starting: c.Pending + c.Preparing + c.Running + (c.Unknown ?? 0) - Healthy - Failing - Unhealthy,
+  [Status === 'unknown' ? 'unknown' : 'starting']:
+    c.Pending + c.Preparing + c.Running + (c.Unknown ?? 0) - Healthy - Failing - Unhealthy,
   running: Healthy,
   complete: c.Complete,
 });

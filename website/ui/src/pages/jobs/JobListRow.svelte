@@ -46,7 +46,7 @@
       <div class="instances">
         <StateBar states={statesOf(job)} />
         <span class="nowrap">
-          {number(done)}/{number(wanted)}
+          {job.Status === 'unknown' ? '?' : number(done)}/{number(wanted)}
           <span class="muted">{runsToCompletion(job) ? 'complete' : 'healthy'}</span>
         </span>
       </div>

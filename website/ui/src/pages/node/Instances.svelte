@@ -25,6 +25,7 @@
   const current = (a: Allocation) => !ended(a) || (a.Phase === 'failed' && a.Desired === 'run' && !a.ReplacedBy);
 
   function statusOf(a: Allocation): string {
+    if (a.Unknown) return 'unknown';
     if (!ended(a) && a.Desired === 'stop') return 'stopping';
     if (a.Phase === 'pending' && a.Restarts > 0) return 'failing';
     return a.Phase === 'running' && a.Health !== 'unknown' ? a.Health : a.Phase;

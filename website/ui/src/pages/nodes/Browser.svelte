@@ -27,6 +27,7 @@
     ['drained', 'Drained'],
     ['ineligible', 'Ineligible'],
     ['initializing', 'Initializing'],
+    ['unknown', 'Unknown'],
   ];
   const groupings = [
     ['', 'Datacenter'],

@@ -14,7 +14,7 @@
 <Load of={status}>
   {#snippet children({ Leader, Servers, Voters, Healthy, Spare })}
     {#if !Leader}
-      <Notice tone="error">There is no leader. Instances keep running, but you can't make changes.</Notice>
+      <Notice tone="error">There is no leader. Cube can't tell what runs, and you can't make changes.</Notice>
     {:else if Voters === 1}
       <Notice>
         If this server fails, instances keep running, but you can't make changes. Use three servers for high

@@ -23,7 +23,7 @@
 
 <Card title="Capacity">
   {#if status.Nodes.Ready === 0}
-    <p class="muted">No nodes are ready.</p>
+    <p class="muted">{status.Leader ? 'No nodes are ready.' : 'Unknown without a leader.'}</p>
   {:else}
     <div class="stack">
       {#each resources as [name, format]}

@@ -22,8 +22,8 @@
       {
         title: 'Jobs',
         href: '/ui/jobs',
-        value: jobs.Running,
-        unit: 'running',
+        value: status.Leader ? jobs.Running : (jobs.Unknown ?? 0),
+        unit: status.Leader ? 'running' : 'unknown',
         detail: list({
           failing: jobs.Degraded + jobs.Failed + (jobs.Unhealthy ?? 0) + (jobs.UpdateFailed ?? 0),
           starting: jobs.Starting,
@@ -37,12 +37,12 @@
       {
         title: 'Instances',
         href: '/ui/jobs',
-        value: phases.Running,
-        unit: 'running',
+        value: status.Leader ? phases.Running : (phases.Unknown ?? 0),
+        unit: status.Leader ? 'running' : 'unknown',
         detail: list({
           failed: phases.Failed,
           lost: phases.Lost,
-          unknown: phases.Unknown ?? 0,
+          unknown: status.Leader ? phases.Unknown : 0,
           'queued or not placed': phases.Queued,
           'starting or restarting': phases.Pending + phases.Preparing,
         }),
@@ -50,8 +50,8 @@
       {
         title: 'Nodes',
         href: '/ui/nodes',
-        value: nodes.Ready,
-        unit: `of ${number(nodes.Total)} ready`,
+        value: status.Leader ? nodes.Ready : (nodes.Unknown ?? 0),
+        unit: `of ${number(nodes.Total)} ${status.Leader ? 'ready' : 'unknown'}`,
         detail: list({
           down: nodes.Down,
           unhealthy: nodes.Unhealthy ?? 0,

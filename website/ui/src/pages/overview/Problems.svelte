@@ -47,7 +47,10 @@
             <Icon name={problem.Severity} size={18} /><span class="visually-hidden">{problem.Severity}</span>
           </span>
           <div class="stack tight">
-            <h3>{sentence(problem.Object)} <a href={pageOf(problem)}>{problem.Name}</a>: {problem.Summary}</h3>
+            <h3>
+              {#if problem.Name}{sentence(problem.Object)} <a href={pageOf(problem)}>{problem.Name}</a>:{/if}
+              {problem.Summary}
+            </h3>
             {#if problem.Impact}<p class="impact">{problem.Impact}</p>{/if}
             <dl class="facts">
               {#if problem.Reason}

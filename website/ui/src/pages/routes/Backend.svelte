@@ -30,6 +30,8 @@
     <Status status="Requests fail" tone="error" />
   {:else if redirect}
     <span class="muted">Redirects to {redirect}</span>
+  {:else if of.Counts.Unknown}
+    <Status status="unknown" />
   {:else if Total === 0}
     <Status status="No instances" tone="idle" />
   {:else}

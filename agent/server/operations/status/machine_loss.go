@@ -1,0 +1,280 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"cube/agent/server/core/view"
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+	"cube/internal/protocol/address"
+)
+
+const (
+	// maxListedMachines is the size up to which a cluster has all of its machines in the forecast.
+	maxListedMachines = 9
+	// worstMachines is how many a larger cluster has there.
+	worstMachines = 3
+)
+
+// lossForecast works out, for one caller, what would happen if a machine died.
+type lossForecast struct {
+	*fsm.Snapshot
+	reader  *api.Permissions
+	status  *api.ClusterStatus
+	now     time.Time
+	outages map[string][]outage  // by node ID
+	awaited map[string]bool      // by node ID: instances would wait for it
+	edges   map[string]*api.Node // by ID: those that work; empty if the caller sees no site
+}
+
+// forecastLosses returns the value of api.ClusterStatus.IfMachineDies. status must be complete otherwise. nodeOf is
+// Service.nodeOf.
+func forecastLosses(reader *api.Permissions, s *fsm.Snapshot, status *api.ClusterStatus, outages map[string][]outage,
+	nodeOf func(*fsm.Snapshot, *api.ServerStatus) string, now time.Time) *api.LossForecast {
+	f := &lossForecast{Snapshot: s, reader: reader, status: status, now: now, outages: outages,
+		awaited: awaitedNodes(reader, s), edges: workingEdges(reader, s)}
+	all := f.machines(nodeOf)
+	for _, m := range all {
+		m.Alone = len(all) == 1
+		f.addOutcome(m)
+	}
+
+	out := &api.LossForecast{Machines: []api.MachineLoss{}}
+	if len(all) > maxListedMachines {
+		all, out.Others = pickWorst(all)
+		out.Summary = wording.OtherLosses(out.Others, status.NodeLossCheck)
+	}
+	slices.SortStableFunc(all, func(a, b *api.MachineLoss) int { return cmp.Compare(a.Name, b.Name) })
+	for _, m := range all {
+		f.addDetails(m)
+		m.Lines = wording.MachineLoss(m, f.now)
+		out.Machines = append(out.Machines, *m)
+	}
+	return out
+}
+
+// awaitedNodes returns the nodes that have data or locks of the jobs that the caller sees.
+func awaitedNodes(reader *api.Permissions, s *fsm.Snapshot) map[string]bool {
+	awaited := map[string]bool{}
+	add := func(node, job string) {
+		if j := s.Job(job); j != nil && !j.Stopped && reader.Sees(job) {
+			awaited[node] = true
+		}
+	}
+	for _, b := range s.AllVolumeBindings() {
+		if !b.Use.Unused {
+			add(b.NodeID, b.Job)
+		}
+	}
+	for _, b := range s.AllHostBindings() {
+		if !b.Unused {
+			add(b.NodeID, b.Job)
+		}
+	}
+	for _, l := range s.WriteLocks() {
+		add(l.NodeID, l.Job)
+	}
+	return awaited
+}
+
+func workingEdges(reader *api.Permissions, s *fsm.Snapshot) map[string]*api.Node {
+	seesSite := false
+	for j := range s.RoutedJobs() {
+		seesSite = reader.Sees(j.Name)
+		if seesSite {
+			break
+		}
+	}
+	edges := map[string]*api.Node{}
+	for _, n := range s.Edges() {
+		if seesSite && n.PublicEdge() && n.Status != api.NodeDown {
+			edges[n.ID] = n
+		}
+	}
+	return edges
+}
+
+// machines returns the nodes and servers that work, with what their loss means for the servers.
+func (f *lossForecast) machines(nodeOf func(*fsm.Snapshot, *api.ServerStatus) string) (all []*api.MachineLoss) {
+	for n := range f.Nodes() {
+		if n.Status != api.NodeDown {
+			all = append(all, &api.MachineLoss{Name: n.Name, NodeID: n.ID})
+		}
+	}
+	for _, server := range f.status.Servers {
+		if !server.Healthy {
+			continue
+		}
+		node := nodeOf(f.Snapshot, &server)
+		i := slices.IndexFunc(all, func(m *api.MachineLoss) bool {
+			return m.NodeID != "" && (m.NodeID == node || (node == "" && m.Name == server.Name))
+		})
+		if i < 0 {
+			i = len(all)
+			all = append(all, &api.MachineLoss{Name: server.Name})
+		}
+		if server.Voter && f.status.Spare == 0 {
+			all[i].Servers = f.serverLoss()
+		}
+	}
+	return all
+}
+
+func (f *lossForecast) serverLoss() api.ServerLoss {
+	switch {
+	case f.status.Voters > 1:
+		return api.ServersMinority
+	case len(f.Settings().Backups) > 0:
+		return api.ServersRestore
+	}
+	return api.ServersGone
+}
+
+// addOutcome adds what it takes to compare the machine with others. It runs for each machine, so it must be cheap.
+func (f *lossForecast) addOutcome(m *api.MachineLoss) {
+	if n := f.edges[m.NodeID]; n != nil {
+		switch {
+		case len(f.edges) == 1:
+			m.Edge = api.EdgeLossOnly
+		case len(n.EdgeRecords) > 0 && m.Servers == "":
+			m.Edge = api.EdgeLossManaged
+		default:
+			m.Edge = api.EdgeLossByHand
+		}
+	}
+	m.Outcome = api.LossHarmless
+	if f.awaited[m.NodeID] || m.Servers != "" || m.Edge == api.EdgeLossOnly {
+		m.Outcome = api.LossCommand
+	}
+	for _, o := range f.outages[m.NodeID] {
+		if f.reader.Sees(o.owner) && o.Outcome.Rank() > m.Outcome.Rank() {
+			m.Outcome = o.Outcome
+		}
+	}
+}
+
+// pickWorst returns the machines whose loss is worst, and counts the others.
+func pickWorst(all []*api.MachineLoss) (worst []*api.MachineLoss, others map[api.LossOutcome]int) {
+	others = map[api.LossOutcome]int{}
+	for _, m := range all {
+		others[m.Outcome]++
+		if m.Outcome != api.LossHarmless {
+			worst = append(worst, m)
+		}
+	}
+	slices.SortStableFunc(worst, func(a, b *api.MachineLoss) int {
+		withServersFirst := cmp.Compare(b.Servers, a.Servers)
+		return cmp.Or(withServersFirst, b.Outcome.Rank()-a.Outcome.Rank(), cmp.Compare(a.Name, b.Name))
+	})
+	worst = worst[:min(len(worst), worstMachines)]
+	for _, m := range worst {
+		others[m.Outcome]--
+	}
+	return worst, others
+}
+
+func (f *lossForecast) addDetails(m *api.MachineLoss) {
+	n := f.Node(m.NodeID)
+	if n == nil {
+		return
+	}
+	for _, o := range f.outages[n.ID] {
+		if !f.reader.Sees(o.owner) {
+			continue
+		}
+		if !f.reader.Sees(o.Job) {
+			o.Outage = api.Outage{Site: o.Site, Guess: o.Guess, Outcome: o.Outcome}
+		}
+		m.Outages = append(m.Outages, o.Outage)
+	}
+	for _, l := range f.status.NodeLossCheck.Critical {
+		waits := slices.Contains([]api.FilterKind{"", api.FilterVolumeData, api.FilterHostPath, api.FilterWriteLock},
+			l.Lacks.Kind)
+		isStuck := func(o api.Outage) bool { return o.Outcome == api.LossStuck }
+		if l.ID == n.ID && !waits && !slices.ContainsFunc(m.Outages, isStuck) {
+			m.Unplaced = &l
+		}
+	}
+	m.Data = f.dataOn(n)
+	needsCommand := func(o api.Outage) bool { return o.Outcome == api.LossCommand }
+	if f.awaited[n.ID] || slices.ContainsFunc(m.Outages, needsCommand) {
+		m.Recover = api.RecoverCommand(f.nameOrID(n))
+	}
+}
+
+// nameOrID returns what selects a node in a command.
+func (f *lossForecast) nameOrID(n *api.Node) string {
+	for other := range f.Nodes() {
+		if other.Name == n.Name && other.ID != n.ID {
+			return fmt.Sprintf("%.8s", n.ID)
+		}
+	}
+	return n.Name
+}
+
+// dataOn returns the data that jobs have on a node, or had there.
+func (f *lossForecast) dataOn(n *api.Node) (all []api.DataAtRisk) {
+	for _, v := range n.Volumes {
+		d := f.VolumeData(n.ID, v.Name)
+		staysEmpty := v.Empty && d.Unused // One that is in use may have got files since its node last looked.
+		if d.Job == "" || staysEmpty || !f.reader.Sees(d.Job) {
+			continue
+		}
+		all = append(all, f.riskOf(n, &d))
+	}
+	for _, b := range f.HostBindingsOn(n.ID) {
+		listed := slices.ContainsFunc(all, func(d api.DataAtRisk) bool { return d.Volume == b.Source })
+		if !b.Unused && !listed && f.reader.Sees(b.Job) {
+			all = append(all, api.DataAtRisk{Volume: b.Source, Instance: b.Instance()})
+		}
+	}
+	return all
+}
+
+func (f *lossForecast) riskOf(n *api.Node, d *api.VolumeData) api.DataAtRisk {
+	risk := api.DataAtRisk{Volume: d.Volume, Instance: d.Instance,
+		Rehearsals: view.FilterRehearsals(f.reader, d.Rehearsals)}
+	stores := slices.DeleteFunc(slices.Clone(d.Backups),
+		func(b api.VolumeBackupStatus) bool { return f.mayHaveStore(n, b.To) })
+	if api.LastGoodBackup(stores) == nil {
+		stores = d.Backups
+		risk.StoreAtRisk = api.LastGoodBackup(stores) != nil
+	}
+	if at, current := api.RestorePoint(stores); current {
+		risk.AtMost = api.MaxLogLag
+	} else if !at.IsZero() {
+		risk.AtMost = max(f.now.Sub(at), time.Second)
+	}
+	if good := api.LastGoodBackup(stores); good != nil {
+		risk.Dump = good.Dump
+	}
+	return risk
+}
+
+// mayHaveStore reports whether a store may be lost with a node. Cube can't tell where a directory is mounted from, but
+// several servers have to share it. A bucket is known by its address, which may be one of the cluster's own sites.
+func (f *lossForecast) mayHaveStore(n *api.Node, to string) bool {
+	onlyServer := len(f.status.Servers) == 1 && f.status.Servers[0].Name == n.Name
+	bucket, err := url.Parse(to)
+	if err != nil || bucket.Host == "" {
+		return onlyServer
+	}
+	host := bucket.Hostname()
+	ip := address.Of(host)
+	if host == "localhost" || ip.IsLoopback() {
+		return onlyServer
+	}
+	if host == n.Address || host == n.ExternalAddress() || slices.Contains(n.PublicAddresses(), ip) {
+		return true
+	}
+	return slices.ContainsFunc(f.outages[n.ID], func(o outage) bool {
+		site, _, _ := strings.Cut(o.Site, "/")
+		return site == host && !o.Guess && o.Outcome == api.LossCommand
+	})
+}
