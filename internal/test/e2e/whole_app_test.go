@@ -75,6 +75,9 @@ type wholeApp struct {
 	cube    string // runs the binary with the machine's own Docker logins
 	visitor *http.Client
 	uploads int
+	started int // machines, including those that have died
+	// onlyServers makes each new machine a server and an edge too.
+	onlyServers bool
 }
 
 const privateRegistry = routerIP + ":5000"
@@ -88,7 +91,7 @@ func newWholeApp(t *testing.T) *wholeApp {
 	a.must(os.Chmod(a.cube, 0o755))
 	a.visitor = &http.Client{Timeout: patience, Transport: &http.Transport{DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, protocol, _ string) (net.Conn, error) {
-			return a.router.dial(ctx, protocol, "10.77.0.1:80")
+			return a.router.dial(ctx, protocol, a.servers[0].host.ip+":80")
 		}}}
 	t.Cleanup(a.logFailure)
 	a.startRegistry()
@@ -118,22 +121,34 @@ func (a *wholeApp) startRegistry() {
 
 // addMachine starts a machine that is logged in to the registry. The first one is also the server and the edge.
 func (a *wholeApp) addMachine() {
-	number := len(a.servers) + len(a.clients) + 1
+	a.started++
+	number := a.started
 	host := a.router.attach(a.t, fmt.Sprint("m", number), number)
 	host.disk = a.t.TempDir()
 	engine := host.startDocker(a.t, "--insecure-registry", privateRegistry)
 	awaitText(a.t, "Docker's log", "API listen on", engine.String)
 	host.sh(a.t, "echo secret | docker --config /run/logins login -u team --password-stdin %s", privateRegistry)
 	p := &process{name: host.name, exe: a.cube, host: host, bind: host.ip, dir: a.t.TempDir(), log: &lockedBuffer{}}
-	if number == 1 {
+	switch {
+	case number == 1:
 		p.args = []string{"-server", "-client", "-edge"}
 		a.servers = append(a.servers, p)
-	} else {
+	case a.onlyServers:
+		p.args = []string{"-server", "-client", "-join", a.servers[0].host.ip,
+			"-invite", a.shell("cube server invite -t '{{.Invitation}}'")}
+		a.servers = append(a.servers, p)
+	default:
 		p.args = []string{"-client", "-join", "10.77.0.1", "-invite", a.shell("cube node invite -t '{{.Invitation}}'")}
 		a.clients = append(a.clients, p)
 	}
 	p.start(a.t)
-	waittest.Eventually(a.t, p.name+" is ready", generous, func() error { return a.nodesReady(number) })
+	waittest.Eventually(a.t, p.name+" is ready", generous,
+		func() error { return a.nodesReady(len(a.servers) + len(a.clients)) })
+	if a.onlyServers {
+		a.shell(fmt.Sprintf(`cube node edge %s
+			timeout 120 sh -c 'until [ $(cube cluster status -t {{.Healthy}}) = %d ]; do sleep 1; done'`,
+			p.name, len(a.servers)))
+	}
 }
 
 // publishImages pushes small copies of our stand-ins for the official images, and leaves none on the machine.
