@@ -66,7 +66,7 @@ func TestAdviceOnLostNode(t *testing.T) {
 	withCluster(t, 2, func(u user) {
 		u.c.Clients[1].Crash()
 		u.comesToShow("Node is down", "cluster", "status")
-		u.follows("If it is gone for good, run")
+		u.follows("If the machine is gone for good, run")
 		u.hasNoProblems()
 	})
 }

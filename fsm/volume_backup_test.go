@@ -58,9 +58,9 @@ func TestBackupsFollowAMove(t *testing.T) {
 
 func TestBackupsOutliveEveryReport(t *testing.T) {
 	for name, reported := range map[string][]api.NodeVolume{
-		"no directory":      nil,
-		"another directory": {{Name: "data", Path: "/data", CopyRecord: api.CopyRecord{ID: "other"}}},
-		"emptied":           {{Name: "data", CopyRecord: api.CopyRecord{ID: copyOn("n1"), Emptied: true}}},
+		"no directory": nil,
+		"another copy": {{Name: "data", Path: "/data", CopyRecord: api.CopyRecord{ID: "other"}}},
+		"emptied":      {{Name: "data", Path: "/data", CopyRecord: api.CopyRecord{ID: copyOn("n1"), Emptied: true}}},
 	} {
 		c, n := backedUpCluster(t), testNode("n1")
 		n.Volumes = reported

@@ -14,7 +14,7 @@ type BackupOrder struct {
 	Copy     string // see api.CopyRecord.ID; the node refuses to back up another volume of the same name
 	Password string
 	Policy   api.VolumeBackupPolicy
-	// Together names the volumes that are copied in one pause, including this one. Each of them gets an order of its own.
+	// Together names the volumes that are copied in one pause, including this one. Each gets its own order.
 	Together JointBackup `json:",omitzero"`
 	Exclude  []string    // see restic.Pass
 	// Allocation is the instance that runs Policy.Command.

@@ -278,8 +278,13 @@ func (o *operator) volumeCommands() []action {
 // renameWithHandover renames an app's job in the way that the manual describes.
 func (o *operator) renameWithHandover(a *app) {
 	job := fmt.Sprint(a.name, o.r.IntN(1e4))
-	if !o.harmless(a, "stop %s", a.job).refused() && !o.try("volume handover %s %s", a.volume, job).refused() {
-		o.try("%s", o.edit(a, func(f *taskFile) { f.job = job }))
+	if o.harmless(a, "stop %s", a.job).refused() || o.try("volume handover %s %s", a.volume, job).refused() {
+		return
+	}
+	if o.try("%s", o.edit(a, func(f *taskFile) { f.job = job })).refused() {
+		// The old name must not start empty. But it has given its data away, so it could take another source.
+		o.try("%s", o.unchanged(a))
+		o.try("volume handover %s %s", a.volume, a.job)
 	}
 }
 

@@ -42,6 +42,8 @@ func (o *operator) paste(lines []string, wanted func() bool) (last screen) {
 	return last
 }
 
+var forecastSection = regexp.MustCompile(`(?s)If a machine dies\n.*?\n\n`)
+
 // loseMachineForGood kills the machine of an app. Cube's advice must bring the app back without it.
 func (o *operator) loseMachineForGood(a *app) {
 	if !o.isOrdinary(a) {
@@ -57,7 +59,9 @@ func (o *operator) loseMachineForGood(a *app) {
 	o.observe()
 	for _, line := range []string{"status", "status " + a.job, "task explain " + a.job, "volume status " + a.volume,
 		"node status " + m.Name, "cluster status"} {
-		for _, advice := range o.cube(line).suggestions() {
+		s := o.cube(line)
+		s.out = forecastSection.ReplaceAllString(s.out, "") // It is about the living machines.
+		for _, advice := range s.suggestions() {
 			if machineAdvice.MatchString(advice) && advice != "node recover "+m.Name {
 				o.fail("'cube %s' has other advice for a dead machine: cube %s", line, advice)
 			}

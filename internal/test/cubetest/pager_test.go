@@ -106,10 +106,12 @@ func aboutMachine(m *Agent, prefix string) func(alarm) bool {
 	return func(a alarm) bool { return a.name == m.Name && strings.HasPrefix(a.kind, prefix) }
 }
 
-// aboutJob matches a job's own alarms, and those that list it as a consequence or name its data.
+// aboutJob matches a job's own alarms, and those that list it as a consequence, or name its data or an instance.
 func aboutJob(job string) func(alarm) bool {
 	return func(a alarm) bool {
-		return a.name == job || strings.Contains(a.text, " "+job+": ") || strings.Contains(a.text, "Data of job "+job+" ")
+		says := func(text string) bool { return strings.Contains(a.text, text) }
+		return a.name == job || says(" "+job+": ") || says("Data of job "+job+" ") ||
+			says("has stopped "+job+"[") || says("has stopped "+job+"/")
 	}
 }
 

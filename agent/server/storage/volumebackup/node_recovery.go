@@ -204,7 +204,7 @@ func (r *nodeRecovery) stepFor(ctx context.Context, b api.VolumeBinding) api.Rec
 	return step
 }
 
-// isInstalling reports whether the node was lost just as it put a restore in place. That waits for as long as it exists.
+// isInstalling reports whether the node was lost just as it put a restore in place, which then waits for the node.
 func (r *nodeRecovery) isInstalling(b api.VolumeBinding) bool {
 	return slices.ContainsFunc(r.state.VolumeMoves(), func(m *api.VolumeMove) bool {
 		return m.Volume.Name == b.Volume && m.Stage == api.MoveSwitched && m.Locks(b.NodeID)

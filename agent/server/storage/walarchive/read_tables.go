@@ -24,7 +24,7 @@ func ReadTables(ctx context.Context, i Instance) error {
 	if err != nil {
 		return err
 	}
-	sql, err := i.connectSQL(ctx, about)
+	sql, err := i.connectSQL(ctx, about, forSQL)
 	if err != nil {
 		return err
 	}
@@ -48,7 +48,7 @@ func ReadTables(ctx context.Context, i Instance) error {
 }
 
 func (i Instance) readTablesOf(ctx context.Context, about description, database string) error {
-	sql, err := i.connect(ctx, about, database)
+	sql, err := i.connect(ctx, about, forSQL, database)
 	if err != nil {
 		return err
 	}
