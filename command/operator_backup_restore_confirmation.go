@@ -77,8 +77,8 @@ func (r *restoreFlags) confirmRestore(ctx context.Context, s *cli.Session, c api
 func (r *restoreFlags) restore(ctx context.Context, s *cli.Session, c api.Cluster, from *restoreSource) error {
 	err := r.restoreAsRequested(ctx, s, c, from)
 	withoutKey := r.options.WithoutKey
-	var noKey *api.Error
-	if errors.As(err, &noKey) && noKey.Code == api.CodeConflict {
+	mayLackKey := !from.stored && !withoutKey && r.options.RecoveryKey == "" // A stored backup can't do without it.
+	if noKey, ok := errors.AsType[*api.Error](err); ok && mayLackKey && noKey.Code == api.CodeConflict {
 		canAsk := !r.yes && s.IsTerminal()
 		if !canAsk || from.isStdin() { // Standard input can only be read once.
 			return cli.Failed(fmt.Errorf("%w. Use -recovery-key, or use -without-recovery-key to restore everything else",
