@@ -95,7 +95,7 @@ type Job struct {
 	Repository string `json:",omitempty"`
 	// Unreleased lists the tasks whose release step has yet to succeed for this version.
 	Unreleased []string `json:",omitempty"`
-	// ReleasedAt is when the last of those steps succeeded. It is zero if the version has run none.
+	// ReleasedAt is when one of those steps last succeeded. It is zero if the version has run none.
 	ReleasedAt time.Time `json:",omitzero"`
 	// Holds lists the tasks that wait for the release step of another task.
 	Holds []ReleaseHold `json:",omitempty"`

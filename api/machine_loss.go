@@ -39,7 +39,7 @@ type MachineLoss struct {
 	Alone   bool        `json:",omitempty"` // the cluster has no other working machine
 	Servers ServerLoss  `json:",omitempty"`
 	Edge    EdgeLoss    `json:",omitempty"`
-	Outages []Outage    `json:",omitempty"` // worst first
+	Outages []Outage    `json:",omitempty"` // worst first; at most MaxOutages
 	// Unplaced is set if an instance would find no other node, although its task keeps running.
 	Unplaced *NodeLoss    `json:",omitempty"`
 	Data     []DataAtRisk `json:",omitempty"`
@@ -48,14 +48,18 @@ type MachineLoss struct {
 	Lines   []string // all of this in sentences; never nil
 }
 
+// MaxOutages is how many outages a MachineLoss lists.
+const MaxOutages = 200
+
 // ServerLoss is what happens to the servers. It is empty if they keep their majority.
 type ServerLoss string
 
 // The ways to lose the majority.
 const (
 	ServersMinority ServerLoss = "minority" // the cluster can be rebuilt from another server
-	ServersRestore  ServerLoss = "restore"  // it is the only server, and the cluster has a store
-	ServersGone     ServerLoss = "gone"     // it is the only server, and the cluster has no store
+	ServersRestore  ServerLoss = "restore"  // it is the only server, and the cluster has a backup
+	ServersAtRisk   ServerLoss = "at-risk"  // likewise, but all of its stores may be on the same machine
+	ServersGone     ServerLoss = "gone"     // it is the only server, and the cluster has no backup
 )
 
 // EdgeLoss is what happens to the visitors of an edge. It is empty for other machines, and if there are no sites.

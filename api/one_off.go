@@ -13,6 +13,7 @@ import (
 // allocation, and is never restarted or rescheduled.
 type OneOff struct {
 	Console bool   `json:",omitempty"` // the container only starts once a user has attached to it
+	Release bool   `json:",omitempty"` // the console runs the task's release step again
 	Version uint64 // the parent's version that the task was copied from
 	Slot    uint32 `json:",omitempty"` // the parent's slot whose volumes it mounts
 	// Exclusive is set if it writes to a single-writer volume in place of the slot's instance. That instance is
@@ -123,6 +124,7 @@ func (j *Job) ConsoleJob(t *Task, r *ConsoleRequest) *Job {
 	}
 	out := j.oneOffJob(c, reason.ConsoleOf.New(j.Name, j.Version))
 	out.OneOff.Console = true
+	out.OneOff.Release = r.Release
 	out.OneOff.Slot = uint32(r.Instance)
 	return out
 }

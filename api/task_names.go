@@ -54,20 +54,36 @@ type HostMention struct {
 
 // hostInValue matches a host that is a whole value, or follows "//" or "@", and its port. What may follow keeps a
 // URL's scheme and user name from matching.
-var hostInValue = regexp.MustCompile(`(?:^|//|@)([\w-]+)(?::(\d{1,5}))?(?:$|[?,]|/(?:$|[^/]))`)
+var hostInValue = regexp.MustCompile(`(?:^|//|@)([\w.-]+)(?::(\d{1,5}))?(?:$|[?,]|/(?:$|[^/]))`)
+
+// HostInEnv is what looks like an address in a variable's value.
+type HostInEnv struct {
+	Variable, Host string
+	Port           int // 0 if the value has none
+}
+
+// HostsInEnv guesses which hosts a task calls.
+func (t *Task) HostsInEnv() (found []HostInEnv) {
+	for _, variable := range sortedKeys(t.Env) {
+		for _, m := range hostInValue.FindAllStringSubmatch(t.Env[variable], -1) {
+			port, _ := strconv.Atoi(m[2])
+			inURL := !strings.HasPrefix(m[0], m[1])
+			if inURL || holdsHost(variable, port != 0) {
+				found = append(found, HostInEnv{variable, m[1], port})
+			}
+		}
+	}
+	return found
+}
 
 // Mentions returns where the job's tasks seem to name each other in their environments.
 func (j *Job) Mentions() (found []HostMention) {
 	byLabel := j.tasksByLabel()
 	for _, caller := range j.Tasks {
-		for _, variable := range sortedKeys(caller.Env) {
-			for _, m := range hostInValue.FindAllStringSubmatch(caller.Env[variable], -1) {
-				callee := byLabel[HostLabel(m[1])]
-				port, _ := strconv.Atoi(m[2])
-				inURL := !strings.HasPrefix(m[0], m[1])
-				if callee != nil && callee != caller && (inURL || holdsHost(variable, port != 0)) {
-					found = append(found, HostMention{Caller: caller, Callee: callee, Variable: variable, Port: port})
-				}
+		for _, h := range caller.HostsInEnv() {
+			callee := byLabel[HostLabel(h.Host)]
+			if callee != nil && callee != caller && !strings.Contains(h.Host, ".") {
+				found = append(found, HostMention{Caller: caller, Callee: callee, Variable: h.Variable, Port: h.Port})
 			}
 		}
 	}

@@ -17,6 +17,8 @@ func MarkUnknown(response any) {
 		markAllUnknown(r)
 	case []*NodeView:
 		markAllUnknown(r)
+	case []*VolumeView:
+		markAllUnknown(r)
 	case []*RouteView:
 		markAllUnknown(r)
 	case []*ServiceView:
@@ -146,6 +148,15 @@ func (m *NodeMap) markUnknown() {
 	for i, state := range m.State {
 		if state != NodeStateDown {
 			m.State[i] = NodeStateUnknown
+		}
+	}
+}
+
+func (v *VolumeView) markUnknown() {
+	v.Unknown = v.NodeStatus != "" && v.NodeStatus != NodeDown
+	for _, store := range v.Backups {
+		if store.Log != nil && store.Log.Until.IsZero() {
+			store.Log.Unknown = true
 		}
 	}
 }

@@ -143,6 +143,8 @@ type LogBackupStatus struct {
 	Since time.Time `json:",omitzero"`
 	// Until is the end of that period. It is zero while the log is at most ten seconds behind.
 	Until time.Time `json:",omitzero"`
+	// Unknown means that Until is zero, but that there is no leader to copy the log. See MarkUnknown.
+	Unknown bool `json:",omitempty"`
 	// Gap is when the log last broke off.
 	Gap time.Time `json:",omitzero"`
 	// Starting means that the database has not accepted a connection yet. After a restore, it replays the log first.

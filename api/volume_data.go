@@ -75,7 +75,7 @@ func RestorePoint(stores []VolumeBackupStatus) (at time.Time, current bool) {
 			at = s.LastGood
 		}
 		l := s.Log
-		if l == nil || l.Since.IsZero() {
+		if l == nil || l.Since.IsZero() || l.Unknown {
 			continue
 		}
 		if l.Until.IsZero() {
@@ -112,7 +112,7 @@ func (s *VolumeBackupStatus) Has(f BackupFault, now time.Time) bool {
 	case BackupStartedOver:
 		return s.Every > 0 && s.StartedOver
 	case BackupRolledBack:
-		return s.Every > 0 && !s.Newer.IsZero()
+		return !s.Newer.IsZero()
 	case BackupDamaged:
 		return s.Damage != ""
 	case BackupFailed:

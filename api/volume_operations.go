@@ -65,6 +65,8 @@ type VolumeView struct {
 	NodeStatus NodeStatus // "" if the node has been removed
 	Hold       VolumeUsers
 	Claims     []VolumeClaim `json:",omitempty"` // non-terminal instances, sorted by name
+	// Unknown means that NodeStatus and Claims may be out of date. See MarkUnknown.
+	Unknown bool `json:",omitempty"`
 	// Gone is set if the volume is still in use or bound even though the node no longer reports it.
 	Gone     bool            `json:",omitempty"`
 	Bindings []VolumeBinding `json:",omitempty"` // slots whose data is in the volume

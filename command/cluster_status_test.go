@@ -39,7 +39,7 @@ func someCluster() *api.ClusterStatus {
 				"data_shop loses up to 10s of writes. Restored on n2 2 days ago, in 41s."}},
 			{Name: "n2", Outcome: api.LossStuck, Lines: []string{
 				"blog.example.com stops, and blog can't run elsewhere: not enough memory."}},
-			{Name: "n3", Outcome: api.LossHarmless, Lines: []string{"Nothing stops."}},
+			{Name: "n3", Outcome: api.LossHarmless, Lines: []string{"No task stops."}},
 			{Name: "s1", Outcome: api.LossCommand, Lines: []string{
 				"The servers lose their majority, so nothing restarts or recovers until you rebuild the cluster: " +
 					"see 'cube operator raft recover -h'."}},

@@ -60,8 +60,15 @@ Shows a volume and the instances that use it. If multiple nodes have a volume wi
 
 func printVolume(s *cli.Session, f cli.Format, v *api.VolumeView) {
 	var b cli.Block
+	known := func(state string) string {
+		if v.Unknown {
+			return string(api.StateUnknown)
+		}
+		return state
+	}
 	b.Add("Name", "%s", v.Name)
-	b.Add("Node", "%s (%s), %s", cli.Printable(v.NodeName), f.ID(v.NodeID), cmp.Or(v.NodeStatus, "removed"))
+	b.Add("Node", "%s (%s), %s", cli.Printable(v.NodeName), f.ID(v.NodeID),
+		known(cmp.Or(string(v.NodeStatus), "removed")))
 	b.AddIf("Job", cli.Printable(v.Label.Owner))
 	b.AddIf("Path", v.Path)
 	if v.ID != "" {
@@ -102,7 +109,7 @@ func printVolume(s *cli.Session, f cli.Format, v *api.VolumeView) {
 	t := cli.NewTable("ID", "Instance", "Access", "Desired", "Status")
 	t.ColorColumn(4, s.Style.State)
 	for _, c := range v.Claims {
-		t.Add(f.ID(c.Allocation), c.Name, c.Access, c.Desired.String(), c.Phase.String())
+		t.Add(f.ID(c.Allocation), c.Name, c.Access, c.Desired.String(), known(c.Phase.String()))
 	}
 	s.PrintTable(f, t)
 }
@@ -140,6 +147,8 @@ func printBackupStatus(s *cli.Session, f cli.Format, store api.VolumeBackupStatu
 func logPeriod(s *cli.Session, l *api.LogBackupStatus) string {
 	since := localMoment(s, l.Since.Add(time.Second)) // localMoment drops fractions, so round up.
 	switch {
+	case l.Unknown:
+		return "nothing is stored while the cluster has no leader"
 	case l.Starting:
 		return "waiting for PostgreSQL to accept connections"
 	case l.Since.IsZero():

@@ -33,6 +33,18 @@ func (s *state) startRelease(d *model.Deployment, task string) bool {
 	return true
 }
 
+// releaseRepeated notes that a console has run a release step again. Backups from before that may lack its effect.
+func (s *state) releaseRepeated(run *api.Job) {
+	row := s.jobs.get(run.Parent)
+	for i, v := range row.versions {
+		if v.job.Version == run.OneOff.Version {
+			released := *v.job
+			released.ReleasedAt = s.time()
+			s.replaceVersion(row, i, &released)
+		}
+	}
+}
+
 // releaseSucceeded lets every version run that was waiting for the given one-off job's release step. That includes
 // versions which were submitted while the step was running.
 func (s *state) releaseSucceeded(run *api.Job) {

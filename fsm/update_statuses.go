@@ -95,6 +95,8 @@ func (s *state) applyStatus(old allocation, st *model.AllocationStatus) {
 		s.completeSlot(j, a)
 		if run := j.current(); run.OneOff != nil && !run.IsConsole() {
 			s.releaseSucceeded(run)
+		} else if run.IsConsole() && run.OneOff.Release {
+			s.releaseRepeated(run)
 		}
 	}
 	s.evaluateAfterEnd(j, a)

@@ -85,6 +85,9 @@ type VolumeBackupResults struct {
 	Bases    LogBases  `json:",omitzero"`
 	System   uint64    `json:",omitempty"` // of the PostgreSQL in the latest backup, if that is known
 
+	// Copy and Count are the ID and the Backups of the latest backup's api.CopyRecord.
+	Copy  string `json:",omitempty"`
+	Count uint64 `json:",omitempty"`
 	// Newer is the time of a backup that has later data than the volume.
 	Newer time.Time `json:",omitzero"`
 
@@ -210,6 +213,8 @@ type RecordVolumeBackup struct {
 	Results          VolumeBackupResults
 	// LastFor is the VolumeStore.Stopped whose last backup the work has made, if any.
 	LastFor time.Time `json:",omitzero"`
+	// Decided is set if the user has accepted a rollback, and a backup has that data. It holds for all stores.
+	Decided bool `json:",omitempty"`
 }
 
 func (c *RecordVolumeBackup) apply(s *state, _ string) Result {
@@ -230,6 +235,10 @@ func (c *RecordVolumeBackup) apply(s *state, _ string) Result {
 		if store.To == c.To {
 			store.VolumeBackupResults = r
 			store.finishLast(c.LastFor, s.time())
+		}
+		if c.Decided {
+			store.Newer = time.Time{}
+			store.Log.RolledBack = time.Time{}
 		}
 	})
 	backupChanged := r.LastID != old.LastID || r.Damage != old.Damage
@@ -266,6 +275,26 @@ func (s *state) updateBackups(old, now api.Volume) {
 	}
 	if found.Restore != "" && found.Restore != v.Restore { // It was restored after the cluster's snapshot.
 		s.restartBackups(v, found.Restore, VolumeBackupResults{})
+	}
+}
+
+// noteRollbacks compares the volumes of an agent that has just started with their latest backups. The leader does the
+// same with the stores, which know better. But one may be out of reach, while a move or a backup hides the rollback.
+func (s *state) noteRollbacks(n, old *api.Node) {
+	if old == nil || old.Incarnation == n.Incarnation { // An agent's later reports may lag behind a backup.
+		return
+	}
+	for _, found := range n.Volumes {
+		v, _ := s.BackedUpVolumeAt(n.ID, found.Name)
+		isAhead := func(store VolumeStore) bool { return store.Copy == found.ID && store.Count > found.Backups }
+		if !slices.ContainsFunc(v.Stores, isAhead) {
+			continue
+		}
+		s.changeStores(v, func(store *VolumeStore) {
+			if isAhead(*store) {
+				store.Newer = store.LastGood
+			}
+		})
 	}
 }
 
@@ -327,7 +356,11 @@ func (s *Snapshot) BackedUpVolumes() []BackedUpVolume {
 func (t *tables) VolumeBackups(nodeID, volume string) (out []api.VolumeBackupStatus) {
 	v, _ := t.BackedUpVolumeAt(nodeID, volume)
 	for _, store := range v.Stores {
-		out = append(out, store.Status())
+		status := store.Status()
+		if !v.RolledBack() {
+			status.Newer = time.Time{}
+		}
+		out = append(out, status)
 	}
 	return out
 }

@@ -42,9 +42,10 @@ func (s VolumeStore) Undecided() bool { return s.StartedOver() || s.RolledBack()
 // RolledBack reports whether the store has later data than the volume.
 func (s VolumeStore) RolledBack() bool { return !s.newerData().IsZero() }
 
-// RolledBack reports whether VolumeStore.RolledBack is true for any store.
+// RolledBack reports whether VolumeStore.RolledBack is true for any store. If no job asks for backups anymore, none
+// expire, and there is nothing to decide.
 func (v BackedUpVolume) RolledBack() bool {
-	return slices.ContainsFunc(v.Stores, VolumeStore.RolledBack)
+	return v.Writer.Job != "" && slices.ContainsFunc(v.Stores, VolumeStore.RolledBack)
 }
 
 // newerData returns api.VolumeBackupStatus.Newer. The next backup is the only record that somebody has accepted it.

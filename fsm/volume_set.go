@@ -132,15 +132,19 @@ type Relocation struct {
 	Set   string        // the api.VolumeMove.Set of those that are already on their way
 }
 
-// relocation plans that v gets its home on a node. It leaves the rest of its set alone if v stays where it is. off is
-// a node that counts as down, or "".
+// relocation plans that v gets its home on a node. It leaves the rest of its set alone if v stays where it is, unless
+// that has gone on without v. off is a node that counts as down, or "".
 func (t *tables) relocation(v api.Volume, to, off string) (r Relocation, _ error) {
 	r.To = to
 	stays := v.Home() != nil && v.Home().NodeID == to
-	if v.Owner == "" || stays {
+	if v.Owner == "" || (stays && v.Home().State != api.CopyMissing) {
 		return r, nil
 	}
 	r.VolumeSet = t.VolumeSetOf(v)
+	isElsewhere := func(o api.Volume) bool { return o.Home().NodeID != to }
+	if stays && !slices.ContainsFunc(r.Volumes, isElsewhere) {
+		return Relocation{To: to}, nil
+	}
 	for _, o := range r.Volumes[1:] {
 		home := o.Home()
 		n, known := t.nodes.get(home.NodeID)

@@ -31,11 +31,14 @@ func MachineLoss(m *api.MachineLoss, now time.Time) (lines []string) {
 }
 
 func serverLossLines(l api.ServerLoss) []string {
+	const restore = "It is the only server, so nothing restarts or recovers until you restore the cluster: see 'cube operator backup restore -h'."
 	switch l {
 	case api.ServersMinority:
 		return []string{"The servers lose their majority, so nothing restarts or recovers until you rebuild the cluster: see 'cube operator raft recover -h'."}
 	case api.ServersRestore:
-		return []string{"It is the only server, so nothing restarts or recovers until you restore the cluster: see 'cube operator backup restore -h'."}
+		return []string{restore}
+	case api.ServersAtRisk:
+		return []string{restore, "If the backup store is on this machine too, everything is lost."}
 	case api.ServersGone:
 		return []string{"It is the only server, and the cluster has no backup: nothing restarts, and all jobs, secrets and certificates are lost."}
 	}
@@ -49,9 +52,9 @@ func stopLines(m *api.MachineLoss) (lines []string) {
 	case m.Edge == api.EdgeLossOnly:
 		lines = append(lines, "All sites stop until you make another node an edge with 'cube node edge', and point DNS at it.")
 	case len(m.Outages) == 0 && m.Recover == "":
-		lines = append(lines, "Nothing stops.")
+		lines = append(lines, "No task stops.")
 	case !slices.ContainsFunc(m.Outages, hasSite):
-		lines = append(lines, "No site stops.")
+		lines = append(lines, "No site is known to stop.")
 	}
 	var sentences []string
 	for _, g := range groupOutages(m.Outages) {

@@ -17,7 +17,7 @@ func TestMachineLoss(t *testing.T) {
 	for want, m := range map[string]api.MachineLoss{
 		"All sites stop until you make another node an edge": {Edge: api.EdgeLossOnly},
 		"until Cube has changed the records":                 {Edge: api.EdgeLossManaged},
-		"No site stops. What needs its data waits until you run 'cube node recover m1'.": {
+		"No site is known to stop. What needs its data waits until you run 'cube node recover m1'.": {
 			Recover: "cube node recover m1"},
 		"a.test, b.test stop until a, b restart elsewhere, if there is room.": {Outages: []api.Outage{
 			{Site: "a.test", Job: "a", Task: "a", Outcome: api.LossUnchecked},

@@ -48,7 +48,7 @@ func obstacle(o api.RehearsalObstacle) string {
 	case api.ObstacleWork:
 		return "it made way for other work"
 	}
-	return "a node failed, or the leader changed"
+	return "a node failed or couldn't get the image, or the leader changed"
 }
 
 // roughlyAgo only gives the largest unit, as in "2 days ago".
@@ -73,6 +73,6 @@ func RehearsalProblem(d *api.VolumeData) (_ api.Problem, ok bool) {
 		Object: api.ProblemVolume, Name: d.Volume, Severity: api.SeverityError, Summary: "Rehearsal failed",
 		Reason: fmt.Sprintf("A copy of the backup of volume %s didn't work at %s: %s. Production was not touched.",
 			d.Volume, formatMoment(f.Time), strings.TrimSuffix(f.Failure, ".")),
-		Hint: fmt.Sprintf("Run 'cube volume backup now %[1]s' for a new backup, and then 'cube volume backup rehearse %[1]s'. The problem ends when a rehearsal passes.", d.Arguments()),
+		Hint: fmt.Sprintf("Run 'cube volume backup now %[1]s' for a new backup, and then 'cube volume backup rehearse %[1]s'. The problem ends when a rehearsal passes. If the database can't start without its machine, set rehearse = false in its backup block.", d.Arguments()),
 	}, f.Scheduled
 }

@@ -103,7 +103,7 @@ func logEnd(d *api.VolumeData) string {
 	at, current := api.RestorePoint(d.Backups)
 	switch {
 	case current:
-		return ", and the database's log lacks at most the last " + durationRoundedUp(api.MaxLogLag) + "."
+		return ", and the database's log was last seen at most " + durationRoundedUp(api.MaxLogLag) + " behind."
 	case at.After(api.LastGoodBackup(d.Backups).LastGood):
 		return ", and the database's log reaches " + formatMoment(at) + "."
 	}

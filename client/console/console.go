@@ -142,7 +142,7 @@ func (s *Service) runConsole(ctx context.Context, id api.ID, request *driver.Exe
 	switch {
 	case exit.stopped:
 		return -1, api.Errorf(api.CodeConflict, "the container was stopped: %s", wording.Reason(exit.status.Message))
-	case exit.rehearsal && reason.NodeRanOut(exit.status.Message): // That is not the backup's fault.
+	case exit.rehearsal && isNodesFault(&exit):
 		return -1, api.Errorf(api.CodeUnavailable, "%s", wording.Reason(exit.status.Message))
 	case exit.rehearsal && exit.status.StartedAt == 0:
 		// The backup may be why the container didn't start, so report an exit code instead of an error.
@@ -178,4 +178,10 @@ func outOfMemoryText(status api.Reason, limit int64) string {
 	}
 	return fmt.Sprintf("The command ran out of memory (limit %s). To raise the limit, add -memory %dMiB",
 		api.FormatMiB(limit), 2*limit)
+}
+
+// isNodesFault reports whether a rehearsal has ended for a reason that says nothing about its backup.
+func isNodesFault(exit *consoleExit) bool {
+	failure := exit.status.Failure
+	return failure.OfImage() || failure == model.FailureEngine || reason.NodeRanOut(exit.status.Message)
 }

@@ -40,7 +40,7 @@ func (s *Service) BackUpVolume(ctx context.Context, o rpc.BackupOrder, repositor
 	if err := s.cfg.Volumes.BeginBackup(*v); err != nil {
 		return nil, err
 	}
-	count := s.cfg.Volumes.CountBackup(v.Name)
+	count := s.cfg.Volumes.CountBackup(v.Name, o.MinCount)
 	s.registerVolumes()
 	b := volume.Backup{Order: o, Count: count, Repository: s.repository(repository, o.Password),
 		Progress: pause.Progress, Spool: s.cfg.Volumes.SpoolPath(o.Volume)}

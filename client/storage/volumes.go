@@ -1,11 +1,13 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"syscall"
 	"time"
@@ -15,8 +17,8 @@ import (
 	"cube/client/launch"
 	"cube/client/migrate"
 	"cube/client/runner"
-	"cube/internal/lib/signal"
 	"cube/internal/lib/seed"
+	"cube/internal/lib/signal"
 	"cube/internal/model"
 )
 
@@ -31,6 +33,9 @@ func (s *Service) Volume(ctx context.Context, change model.VolumeChange) (*model
 		return s.checkSeed(ctx, change)
 	case model.VolumeLook:
 		return s.inspectSubpath(change.Name, change.Subpath)
+	case model.VolumeLookAtHost:
+		file, _ := filepath.EvalSymlinks(change.Subpath) // What doesn't exist is no database.
+		return &model.VolumeDone{IsSQLite: seed.IsSQLite(filepath.Dir(file), filepath.Base(file))}, nil
 	case model.VolumeMake, model.VolumeAccept:
 		if err := s.checkNameUnmounted(ctx, change.Name); err != nil {
 			return nil, err
@@ -91,6 +96,10 @@ func (s *Service) SendVolume(ctx context.Context, name string) (io.ReadCloser, e
 	if v == nil || v.System {
 		return nil, api.Errorf(api.CodeNotFound, "volume %.80q does not exist on node %s or cannot be moved", name,
 			s.cfg.NodeName)
+	}
+	if err := s.cfg.Volumes.CheckSend(name); err != nil {
+		s.registerVolumes()
+		return nil, err
 	}
 	s.transfers.Add(1)
 	in, out := io.Pipe()
@@ -181,17 +190,19 @@ func (s *Service) CheckVolumeData(r *launch.Request, t *api.Task) error {
 	if s.cfg.Volumes == nil || !beginsRun {
 		return nil
 	}
-	for _, v := range t.Volumes {
+	var refusal error
+	for _, v := range t.Volumes { // The servers must learn about all of them, or one could be moved as if it had data.
 		machinesOwn := r.Job.Type.EveryNode() && !v.CreatesIfMissing()
 		if v.Reads() || machinesOwn {
 			continue
 		}
-		if err := s.cfg.Volumes.CheckStart(v.Source, r.Job.ForSlot(v.Slot).BacksUp(v.Source)); err != nil {
-			s.registerVolumes()
-			return err
-		}
+		err := s.cfg.Volumes.CheckStart(v.Source, r.Job.ForSlot(v.Slot).BacksUp(v.Source))
+		refusal = cmp.Or(refusal, err)
 	}
-	return nil
+	if refusal != nil {
+		s.registerVolumes()
+	}
+	return refusal
 }
 
 // reportAfterStop lets the servers know at once whether the volumes of a writer that has stopped have data.

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"cube/api"
 )
 
 // A database that finds an empty directory starts over and looks healthy. So a program must not start if the volume's
@@ -21,7 +23,7 @@ func (s *Store) CheckStart(name string, backedUp bool) error {
 	case r.MarkedReplaced:
 		return fmt.Errorf("volume %[1]s is an old copy that was replaced: see 'cube volume status %[1]s'", name)
 	case s.swapped(r, dir):
-		refusal = fmt.Errorf("volume %[1]s is not the directory that had its data: see 'cube volume status %[1]s'", name)
+		refusal = errSwapped(name)
 	case !r.Filled || !isEmpty(dir):
 		return nil
 	case backedUp || r.BackedUp:
@@ -33,6 +35,23 @@ func (s *Store) CheckStart(name string, backedUp bool) error {
 	r.Emptied = refusal != nil
 	s.saveObserved(name, r)
 	return refusal
+}
+
+// CheckSend returns an error if a move must not copy the volume's directory, because that isn't its data.
+func (s *Store) CheckSend(name string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r := s.record(name)
+	if r.ID == "" || !s.swapped(r, s.volume(name).Path) {
+		return nil
+	}
+	r.Emptied = true
+	s.saveObserved(name, r)
+	return errSwapped(name)
+}
+
+func errSwapped(name string) error {
+	return api.Errorf(api.CodeConflict, "volume %[1]s is not the directory that had its data: see 'cube volume status %[1]s'", name)
 }
 
 // noteFiles updates a volume's record by whether it has files now.

@@ -157,7 +157,7 @@ func (s *Store) continueHistory(c model.VolumeChange) error {
 			}
 		}
 		r.CopyRecord = api.CopyRecord{ID: id, Replaces: history[:min(len(history), api.MaxReplaces)],
-			Chosen: c.Chosen, Filled: r.Filled}
+			Chosen: c.Chosen, Filled: r.Filled, Backups: r.Backups}
 	}
 	r.Label = c.Label
 	r.Restore = c.Restore
@@ -209,11 +209,11 @@ func lastWrite(dir string) (last time.Time) {
 
 // CountBackup raises api.CopyRecord.Backups, and returns it. It only counts what is on disk, or a power cut would look
 // like a rollback.
-func (s *Store) CountBackup(name string) uint64 {
+func (s *Store) CountBackup(name string, atLeast uint64) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r := s.record(name)
-	r.Backups++
+	r.Backups = max(r.Backups, atLeast) + 1
 	_ = s.write(name, r) // A full disk must not stop the backup.
 	return s.record(name).Backups
 }

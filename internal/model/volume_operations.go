@@ -44,6 +44,8 @@ const (
 	VolumeCheckSeed VolumeStep = "check-seed"
 	// VolumeLook sets VolumeDone.HasFiles, IsFile and IsSQLite for VolumeChange.Subpath.
 	VolumeLook VolumeStep = "look"
+	// VolumeLookAtHost sets VolumeDone.IsSQLite for the host path in VolumeChange.Subpath.
+	VolumeLookAtHost VolumeStep = "look-at-host"
 )
 
 // VolumeChange asks a node to perform a step.

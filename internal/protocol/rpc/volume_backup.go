@@ -16,6 +16,7 @@ type BackupOrder struct {
 	Policy   api.VolumeBackupPolicy
 	// Together names the volumes that are copied in one pause, including this one. Each gets its own order.
 	Together JointBackup `json:",omitzero"`
+	MinCount uint64      // what api.CopyRecord.Backups is at least before this backup is counted
 	Exclude  []string    // see restic.Pass
 	// Allocation is the instance that runs Policy.Command.
 	Allocation api.ID

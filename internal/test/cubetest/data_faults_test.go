@@ -65,7 +65,7 @@ func (o *operator) addMachine(name, ip string) {
 	customize := m.cfg.Client.Customize
 	m.cfg.Client.Customize = func(c *client.Config) {
 		customize(c)
-		c.Restic = resticTwin{}
+		c.Restic = resticTwin{&o.awayStore}
 	}
 	m.cfg.Client.Drivers = func(owner driver.Owner) ([]driver.Driver, error) {
 		d := programDriver{m.Engine.Driver(owner), o.programs, name, filepath.Join(o.disks(), name+"-root"), o.postgres}

@@ -63,7 +63,7 @@ func (a *app) render(f taskFile) string {
 			f.destination, backup)),
 		when(f.destination != "/data", `ephemeral_disk { destination = "/data" }`),
 		when(f.inner == "volume", fmt.Sprintf("volume \"uploads\" {\ndestination = %q\n%s\n}", innerPath,
-			when(a.paired, backup))),
+			when(a.paired && f.destination != "", backup))),
 		when(a.migrates, a.releaseBlock(f)),
 		when(f.inner == "scratch", fmt.Sprintf(`ephemeral_disk { destination = %q }`, innerPath)),
 		when(f.inner == "host", fmt.Sprintf(`config { host_paths = ["/srv/%s:%s"] }`, a.name, innerPath)),
@@ -100,7 +100,7 @@ func (a *app) renderCompose(f taskFile) string {
 	scratch := when(f.destination != "/data", "/data,") + when(f.inner == "scratch", innerPath)
 	backups := when(f.backup && f.destination != "",
 		f.destination+": {every: 1m"+when(f.continuous, ", continuous: postgres")+"},") +
-		when(f.backup && a.paired && f.inner == "volume", innerPath+": {every: 1m}")
+		when(f.backup && f.destination != "" && a.paired && f.inner == "volume", innerPath+": {every: 1m}")
 	return fmt.Sprintf(`name: %s
 services:
   %s:

@@ -197,3 +197,13 @@ func TestConsoleDoesNotHideTheRenameOfAJob(t *testing.T) {
 		o.shows("task plan "+file, `which job "db" has also written to on `+o.machineOf("db").Name)
 	}, variety{nested: true, onHost: true}.apply)
 }
+
+func TestSQLiteOnAHostPathIsRefused(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "orders")
+	if err := os.WriteFile(file, []byte("SQLite format 3\x00 and its pages"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	withOperator(t, 1, func(o *operator) {
+		o.refuses(o.rewritten(o.apps[0], "/srv/db:", file+":"), "is a SQLite database")
+	}, variety{nested: true, onHost: true}.apply)
+}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"cube/api"
@@ -17,16 +18,17 @@ import (
 type operator struct {
 	*Cluster
 	*dataModel
-	programs *programs
-	r        *rand.Rand
-	dir      string
-	apps     []*app
-	faults   map[*Agent]fault
-	machines map[string]*Agent // by the IDs that they have had as nodes
-	saved    snapshotFacts
-	wiped    []string // the volumes that a fault has emptied
-	heir     string   // the job that has got a volume in the latest handover
-	pager    *pager   // optional
+	programs  *programs
+	r         *rand.Rand
+	dir       string
+	apps      []*app
+	faults    map[*Agent]fault
+	machines  map[string]*Agent // by the IDs that they have had as nodes
+	saved     snapshotFacts
+	wiped     []string               // the volumes that a fault has emptied
+	heir      string                 // the job that has got a volume in the latest handover
+	pager     *pager                 // optional
+	awayStore atomic.Pointer[string] // see resticTwin
 	setting
 	variety
 	lostRecords bool // a configured directory has outlived its node's records, so Cube can't recognize its data

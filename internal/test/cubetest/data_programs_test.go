@@ -3,6 +3,7 @@ package cubetest
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -31,6 +32,7 @@ const (
 type programs struct {
 	// While these are set, a rehearsal's database refuses connections, or fails to read its tables.
 	replaying, badTables atomic.Bool
+	noImage              atomic.Bool // a rehearsal's image can't be pulled
 
 	dataModel *dataModel
 	mu        sync.Mutex // guards the fields below, and the files
@@ -188,6 +190,9 @@ type programDriver struct {
 
 func (d programDriver) Start(ctx context.Context, c *driver.Config,
 	progress driver.Progress) (driver.Handle, time.Time, error) {
+	if d.programs.noImage.Load() && strings.Contains(c.Job, rehearsalInfix) {
+		return driver.Handle{}, time.Time{}, &driver.StartError{Failure: model.FailureImage, Err: errors.New("denied")}
+	}
 	script := *c
 	if c.Image != "" {
 		script.Options = nil // They are Docker's.

@@ -94,32 +94,39 @@ func (o *operator) checkOneMoment(a *app, fault time.Time) {
 	}
 }
 
+// snapshotDisk copies a machine's volumes. goBack cuts its power, and puts the copies in their place.
+func (o *operator) snapshotDisk(m *Agent) (goBack func()) {
+	volumes, snapshot := m.DataDir()+"/client/volumes", filepath.Join(o.t.TempDir(), "volumes")
+	o.programs.mu.Lock()
+	defer o.programs.mu.Unlock()
+	m.check(os.CopyFS(snapshot, os.DirFS(volumes)))
+	then := o.find(func(t dataset) bool { return t.machine == m.Name && !t.scratch && !t.isHostPath() })
+	return func() {
+		o.strike(m, poweredOff)
+		o.tell("FAULT: the volumes of %s go back to a snapshot", m.Name)
+		o.programs.mu.Lock()
+		defer o.programs.mu.Unlock()
+		o.destroy(rowsBelow(volumes))
+		m.check(os.RemoveAll(volumes))
+		m.check(os.Rename(snapshot, volumes))
+		for _, t := range then {
+			o.update(t.datasetKey, func(now *dataset) { now.rows = slices.Clone(t.rows) })
+		}
+	}
+}
+
 // rollBackDisk starts an app's machine from a snapshot of its volumes. Cube must say so, and keep the newer backup.
 func (o *operator) rollBackDisk(a *app) {
 	if !o.isOrdinary(a) || !a.backup {
 		return
 	}
 	m := o.machineOf(a.name)
-	volumes, snapshot := m.DataDir()+"/client/volumes", filepath.Join(o.t.TempDir(), "volumes")
-	onDisk := func(t dataset) bool { return t.machine == m.Name && !t.scratch && !t.isHostPath() }
-	o.programs.mu.Lock()
-	m.check(os.CopyFS(snapshot, os.DirFS(volumes)))
-	then := o.find(onDisk)
-	o.programs.mu.Unlock()
+	goBack := o.snapshotDisk(m)
 	o.pause(10)
 	if o.enter("volume backup now "+a.volume).code != 0 {
 		return
 	}
-	o.strike(m, poweredOff)
-	o.tell("FAULT: the volumes of %s go back to a snapshot", m.Name)
-	o.programs.mu.Lock()
-	o.destroy(rowsBelow(volumes))
-	m.check(os.RemoveAll(volumes))
-	m.check(os.Rename(snapshot, volumes))
-	for _, t := range then {
-		o.update(t.datasetKey, func(now *dataset) { now.rows = slices.Clone(t.rows) })
-	}
-	o.programs.mu.Unlock()
+	goBack()
 	newest := o.backupsOf(a.volume)[1]
 	o.repair(m)
 	o.pause(150)
@@ -176,7 +183,11 @@ func (o *operator) undoRelease(a *app) {
 	if o.r.IntN(2) == 0 {
 		o.paste(revert, func() bool { return true })
 	} else {
+		o.pause(70)
+		unmigrated := o.backupsOf(a.volume)[1]
 		o.releaseAgain(a)
+		o.pause(5)
+		o.refuses("volume restore "+a.volume+" "+unmigrated, "before the release step")
 	}
 }
 

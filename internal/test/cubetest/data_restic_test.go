@@ -16,6 +16,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing/fstest"
 	"time"
 
@@ -24,7 +25,19 @@ import (
 )
 
 // resticTwin stands in for restic. It keeps the files in the snapshot itself.
-type resticTwin struct{}
+type resticTwin struct {
+	awayStore *atomic.Pointer[string] // if it holds a store's directory, that is away during the next restore
+}
+
+// hideStore makes the store of awayStore disappear until restore is called.
+func (r resticTwin) hideStore() (restore func()) {
+	if r.awayStore == nil || r.awayStore.Load() == nil {
+		return func() {}
+	}
+	dir := *r.awayStore.Swap(nil)
+	_ = os.Rename(dir, dir+".away") // If either fails, the test doesn't see what it waits for.
+	return func() { _ = os.Rename(dir+".away", dir) }
+}
 
 type twinSnapshot struct {
 	Salt  string
@@ -83,6 +96,7 @@ func (r resticTwin) Run(ctx context.Context, send restic.Request, dir string, ar
 		_, err = out.Write(content)
 		return err
 	case args[0] == "restore":
+		defer r.hideStore()()
 		files, err := r.read(ctx, send, args[last])
 		if err != nil {
 			return err

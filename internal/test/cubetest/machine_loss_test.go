@@ -43,10 +43,11 @@ func TestForecastOfALoss(t *testing.T) {
 	tier.Slow(t)
 	const noBackup = " loses everything: there is no good backup."
 	onB1, everywhere := preferring("b1"), "count = 3"
+	otherRoute := strings.Replace(shopRoute, "shop.test", "other.test", 1)
 	tests := []struct{ name, file, want string }{
-		{"a site on all machines", fakeTask("web", shopRoute, everywhere), "Nothing stops."},
+		{"a site on all machines", fakeTask("web", shopRoute, everywhere), "No task stops."},
 		{"a site on one machine", fakeTask("web", shopRoute, onB1), "shop.test stops until web restarts elsewhere."},
-		{"a worker", fakeTask("worker", onB1), "No site stops. worker stops until it restarts elsewhere."},
+		{"a worker", fakeTask("worker", onB1), "No site is known to stop. worker stops until it restarts elsewhere."},
 		{"a site that can't leave",
 			fakeTask("web", shopRoute, "constraint {\nattribute = \"node.name\"\nvalue = \"b1\"\n}"),
 			"shop.test stops, and web can't run elsewhere: constraint node.name = b1."},
@@ -56,7 +57,7 @@ func TestForecastOfALoss(t *testing.T) {
 			"shop.test stops until you run 'cube node recover b1'. data_shop" + noBackup},
 		{"a worker that depends on its database",
 			jobOfTasks(fakeTask("worker", onB1, `depends_on "db" {}`), fakeTask("db", databaseVolume, onB1)),
-			"No site stops. shop/db stops until you run 'cube node recover b1'. " +
+			"No site is known to stop. shop/db stops until you run 'cube node recover b1'. " +
 				"shop/worker stops until it restarts elsewhere. data_shop" + noBackup},
 		{"a cache that the site seems to call",
 			jobOfTasks(fakeTask("web", shopRoute, everywhere), fakeTask("cache", sqlPort, onB1)),
@@ -65,10 +66,17 @@ func TestForecastOfALoss(t *testing.T) {
 			fakeTask("web", shopRoute, onB1) + fakeTask("db", sqlPort, databaseVolume, onB1),
 			"shop.test may stop until you run 'cube node recover b1'. " +
 				"shop.test stops until web restarts elsewhere. data_db" + noBackup},
+		{"a database beside another site",
+			fakeTask("web", shopRoute, everywhere, `env = { DATABASE_URL = "postgres://db.shop/orders" }`) +
+				jobOfTasks(fakeTask("db", sqlPort, databaseVolume, onB1), fakeTask("admin", otherRoute, everywhere)),
+			"other.test, shop.test may stop until you run 'cube node recover b1'. data_shop" + noBackup},
+		{"a site that another one calls",
+			fakeTask("web", shopRoute, everywhere, `env = { API = "http://api" }`) + fakeTask("api", otherRoute, onB1),
+			"other.test stops until api restarts elsewhere. shop.test may stop until api restarts elsewhere."},
 		{"a database that is closed to the site",
 			fakeTask("web", shopRoute, everywhere) +
 				fakeTask("db", "port \"sql\" {\nat = 5432\nallow = []\n}", databaseVolume, onB1),
-			"No site stops. db stops until you run 'cube node recover b1'. data_db" + noBackup},
+			"No site is known to stop. db stops until you run 'cube node recover b1'. data_db" + noBackup},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -151,6 +159,38 @@ func TestForecastCountsTheServers(t *testing.T) {
 	})
 }
 
+func TestForecastOnlyCountsOnABackupThatExists(t *testing.T) {
+	for store, want := range map[string]api.ServerLoss{
+		t.TempDir():       api.ServersAtRisk,
+		"/dev/null/store": api.ServersGone,
+	} {
+		memnet.Bubble(t, func(t *testing.T) {
+			c := NewBoth(t, 1, 0)
+			c.NodesReady(1, time.Minute)
+			c.Leader().Configure(api.Settings{Backups: []api.BackupStore{{To: store, Every: "24h", Keep: new(3)}}})
+			time.Sleep(10 * time.Minute)
+			if forecast := forecastFor(t, c.Up(), "b1"); forecast.Servers != want {
+				t.Errorf("with the store %s, got %q", store, forecast.Lines)
+			}
+		})
+	}
+}
+
+func TestLogIsNotCurrentWithoutALeader(t *testing.T) {
+	tier.Slow(t)
+	withOperator(t, 1, func(o *operator) {
+		o.pause(90)
+		o.shows("volume list", "continuous")
+		o.Servers[0].Crash()
+		o.Servers[1].Crash()
+		o.pause(60)
+		if got := o.cube("volume status " + o.apps[0].volume).out; !strings.Contains(got, "nothing is stored while") ||
+			strings.Contains(got, "continuous") {
+			t.Errorf("got:\n%s", got)
+		}
+	}, variety{postgres: true}.apply, func(o *operator) { o.minServers = 3 })
+}
+
 func TestForecastOnlyHasWhatTheCallerSees(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 1, 2)
@@ -161,7 +201,7 @@ func TestForecastOnlyHasWhatTheCallerSees(t *testing.T) {
 			t.Errorf("its own team gets %+v", own)
 		}
 		other := forecastFor(t, c.ViewerOf("billing"), "n1")
-		if other.Outcome != api.LossHarmless || !slices.Equal(other.Lines, []string{"Nothing stops."}) {
+		if other.Outcome != api.LossHarmless || !slices.Equal(other.Lines, []string{"No task stops."}) {
 			t.Errorf("another team gets %+v", other)
 		}
 	})
@@ -177,7 +217,7 @@ func TestForecastSumsUpALargeCluster(t *testing.T) {
 		c.Submit(fakeTask("db", databaseVolume, preferring("n9")))
 		time.Sleep(time.Minute)
 		got := strings.Join(strings.Fields((&operator{Cluster: c}).cube("cluster status").out), " ")
-		for _, want := range []string{"n1 No site stops. worker1 stops", "'cube node recover n9'", "only server",
+		for _, want := range []string{"n1 No site is known to stop. worker1 stops", "'cube node recover n9'", "only server",
 			"not listed, 3 would stop a task until it restarts elsewhere, 5 would stop nothing."} {
 			if !strings.Contains(got, want) {
 				t.Errorf("want %q in: %s", want, got)
@@ -190,7 +230,7 @@ func TestScreensSayUnknownWithoutALeader(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c := NewBoth(t, 3, 0)
 		c.NodesReady(3, time.Minute)
-		c.Submit(fakeTask("web", shopRoute, preferring("b1")))
+		c.Submit(fakeTask("web", shopRoute, databaseVolume, preferring("b1")))
 		time.Sleep(time.Minute)
 		instances, _, err := c.Up().ListAllocations(t.Context(), api.Query{})
 		c.Servers[0].check(err)
@@ -200,7 +240,8 @@ func TestScreensSayUnknownWithoutALeader(t *testing.T) {
 
 		claim := regexp.MustCompile(`\b(running|ready)\b|1/1|not affected`)
 		for _, line := range []string{"status", "status web", "node status", "node status b1", "cluster status",
-			"alloc status", "alloc status " + instances[0].ID, "route", "service", "service web"} {
+			"alloc status", "alloc status " + instances[0].ID, "route", "service", "service web",
+			"volume status data_web"} {
 			s := (&operator{Cluster: c}).cube(line)
 			now, _, _ := strings.Cut(s.out, "Recent events") // Those are in the past.
 			if s.code != 0 || !strings.Contains(now, "unknown") || claim.MatchString(now) {

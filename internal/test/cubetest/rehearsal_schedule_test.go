@@ -183,7 +183,19 @@ func TestFaultsOnlyInterruptARehearsal(t *testing.T) {
 			r.awaits(time.Minute, "interrupted just now: "+why)
 			r.hasProblems()
 		}
-		interrupts("a node failed, or the leader changed", func() { r.Leader().Crash() })
+		interrupts("a node failed", func() { r.Leader().Crash() })
+		others := slices.DeleteFunc(slices.Clone(r.Clients), func(a *Agent) bool {
+			return a.Name == r.dataOf(r.db).machine
+		})
+		interrupts("it made way", func() {
+			for _, a := range others {
+				r.cube("node drain -detach " + a.Name)
+			}
+		})
+		for _, a := range others {
+			r.cube("node drain -cancel " + a.Name)
+			r.cube("node eligibility -enable " + a.Name)
+		}
 		interrupts("it made way", func() {
 			r.must("volume move " + r.db.volume + " -to " + machineAfter(r.dataOf(r.db).machine))
 		})
@@ -197,5 +209,20 @@ func TestFaultsOnlyInterruptARehearsal(t *testing.T) {
 
 		r.programs.replaying.Store(false)
 		r.awaits(10*time.Minute, "Restored on "+r.dataOf(r.db).machine) // There is no other node.
+	})
+}
+
+func TestRehearsalBlamesNoBackupForItsImageOrStore(t *testing.T) {
+	tier.Slow(t)
+	withRehearsals(t, 1, func(r *rehearsing) {
+		r.schedule(`"2m"`)
+		r.programs.noImage.Store(true)
+		r.awaits(6*time.Minute, "couldn't get the image")
+		r.hasProblems()
+		r.programs.noImage.Store(false)
+
+		r.awayStore.Store(new(r.store()))
+		r.awaits(6*time.Minute, "interrupted just now: the store didn't answer")
+		r.hasProblems()
 	})
 }

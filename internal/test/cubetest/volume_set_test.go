@@ -210,3 +210,57 @@ func TestRecoveryKeepsToTheMomentThatOneVolumeHas(t *testing.T) {
 		o.checkOneMoment(db, died)
 	})
 }
+
+// replaceDirectories cuts a machine's power, and boots it with the volumes gone, or as bare mount points.
+func (o *operator) replaceDirectories(m *Agent, bare bool, volumes ...string) {
+	o.strike(m, poweredOff)
+	o.programs.mu.Lock()
+	for _, name := range volumes {
+		dir := m.DataDir() + "/client/volumes/" + name
+		o.destroy(rowsBelow(dir))
+		m.check(os.Rename(dir, filepath.Join(o.t.TempDir(), name)))
+		if bare {
+			m.check(os.Mkdir(dir, 0o755))
+		}
+	}
+	o.programs.mu.Unlock()
+	o.repair(m)
+	o.pause(120)
+}
+
+func TestVolumesThatAreBothGoneComeBackOnOneNode(t *testing.T) {
+	tier.Slow(t)
+	for _, bare := range []bool{true, false} {
+		withPair(t, false, func(o *operator, db *app, home *Agent) {
+			o.replaceDirectories(home, bare, "db-data_db", "uploads_db")
+			o.must("volume restore -to " + machineAfter(home.Name) + " db-data_db latest")
+			if !slices.Contains(o.cube("status").suggestions(), "volume restore uploads_db latest") {
+				o.fail("the empty directory has gone along:\n%s", o.cube("volume list").out)
+			}
+			o.must("volume restore uploads_db latest")
+			o.runsOnlyOn(db, home.Name)
+		})
+	}
+}
+
+func TestEmptyVolumeHoldsNoRecoveryBack(t *testing.T) {
+	tier.Slow(t)
+	withOperator(t, 1, func(o *operator) {
+		home := o.Clients[0]
+		o.runOn(home, "default", fakeTask("pair", `env = { APP = "pair", PATHS = "/a" }`,
+			"volume \"a\" {\ndestination = \"/a\"\nbackup { every = \"1m\" }\n}",
+			"volume \"b\" {\ndestination = \"/b\"\nbackup { every = \"1m\" }\n}"))
+		upload := home.DataDir() + "/client/volumes/b_pair/upload"
+		home.check(os.WriteFile(upload, []byte("x"), 0o600))
+		o.pause(150)
+		home.check(os.Remove(upload))
+		o.pause(600)
+		o.lose(home)
+		plan, err := o.Up().PlanNodeRecovery(o.t.Context(), home.Name)
+		home.check(err)
+		i := slices.IndexFunc(plan.Steps, func(s api.RecoveryStep) bool { return s.Volume == "a_pair" })
+		if step := plan.Steps[i]; step.Action != api.RecoverRestore || step.Backup != "" {
+			t.Errorf("want the latest backup, got %+v", step)
+		}
+	})
+}

@@ -115,7 +115,7 @@ func TestClusterStatus(t *testing.T) {
 		return s.Voters == 3 && s.Healthy == 3 && s.Spare == 1 && s.Nodes.Ready == 3 &&
 			s.NodeLossCheck.Tolerated == api.ToleratedYes
 	})
-	if !strings.Contains(text, "3 of 3 voters healthy, can lose 1") || !strings.Contains(text, "Nothing stops.") {
+	if !strings.Contains(text, "3 of 3 voters healthy, can lose 1") || !strings.Contains(text, "No task stops.") {
 		t.Errorf("cluster status of an idle cluster:\n%s", text)
 	}
 	// With an instance on every node, no node can take another one.

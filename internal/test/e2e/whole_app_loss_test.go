@@ -33,12 +33,9 @@ func TestWholeAppLosesEachMachine(t *testing.T) {
 	a.awaitRehearsal()
 
 	// m3 has no data, m2 has the database, and m1 has the uploads, the queue and both web instances.
-	for _, step := range []struct {
-		machine string
-		want    api.LossOutcome
-	}{{"m3", api.LossHarmless}, {"m2", api.LossCommand}, {"m1", api.LossCommand}} {
-		if got := a.lose(step.machine); got != step.want {
-			t.Errorf("the forecast for %s is %q, want %q", step.machine, got, step.want)
+	for _, machine := range []string{"m3", "m2", "m1"} {
+		if forecast := a.lose(machine); (forecast.Recover == "") != (machine == "m3") {
+			t.Errorf("the forecast for %s is %q", machine, forecast.Lines)
 		}
 		a.addMachine()
 	}
@@ -107,8 +104,8 @@ func (a *wholeApp) awaitService() (last sighting) {
 	return last
 }
 
-// lose cuts a machine's power, follows the forecast's advice, and checks the forecast. It returns its outcome.
-func (a *wholeApp) lose(name string) api.LossOutcome {
+// lose cuts a machine's power, follows the forecast's advice, and checks the forecast. It returns that.
+func (a *wholeApp) lose(name string) api.MachineLoss {
 	i := slices.IndexFunc(a.servers, func(p *process) bool { return p.name == name })
 	victim := a.servers[i]
 	a.servers = slices.Delete(a.servers, i, i+1) // Commands and visitors now go to another machine.
@@ -129,7 +126,7 @@ func (a *wholeApp) lose(name string) api.LossOutcome {
 	if stops != (len(failures) > 0) {
 		a.t.Errorf("the forecast says %q, and these requests have failed: %v", forecast.Lines, failures)
 	}
-	command := "cube node remove " + name
+	command := api.RecoverCommand(name)
 	if forecast.Recover != "" {
 		command = forecast.Recover
 		if _, err := a.look(); err == nil {
@@ -141,7 +138,7 @@ func (a *wholeApp) lose(name string) api.LossOutcome {
 	after := a.awaitService()
 	a.t.Logf("the site works %s after '%s'", time.Since(began).Round(time.Second), command)
 	a.checkLoss(forecast, asked, seen, after)
-	return forecast.Outcome
+	return forecast
 }
 
 // checkLoss checks that the site still has all that the forecast has not put at risk.

@@ -2,6 +2,7 @@ package view
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"cube/api"
@@ -33,7 +34,7 @@ func undoneReleases(s *fsm.Snapshot, namespace, volume string, at time.Time) (fo
 }
 
 // mayMigrate reports whether the release step of j's task t writes to a volume, or may call a task of owner that does.
-// A job with a database of its own is taken to use that one.
+// A job with a database of its own is taken to use only that one, unless the task names the other job.
 func mayMigrate(j *api.Job, t *api.Task, owner *api.Job, volume string) bool {
 	listed := func(r api.VolumeRequest) bool {
 		return r.Source == volume && slices.Contains(t.Release.Volumes, r.Name)
@@ -41,7 +42,10 @@ func mayMigrate(j *api.Job, t *api.Task, owner *api.Job, volume string) bool {
 	if slices.ContainsFunc(t.Volumes, listed) {
 		return true
 	}
-	if owner != j && len(j.Databases) > 0 {
+	namesOwner := func(h api.HostInEnv) bool {
+		return slices.Contains(strings.Split(h.Host, "."), api.ShortName(owner.Name))
+	}
+	if owner != j && len(j.Databases) > 0 && !slices.ContainsFunc(t.HostsInEnv(), namesOwner) {
 		return false
 	}
 	admits := func(p api.Port) bool { return p.Allow.Allows(owner.Name, api.SlotName{Job: j.Name, Task: t.Name}) }

@@ -120,20 +120,37 @@ func (f *lossForecast) machines(nodeOf func(*fsm.Snapshot, *api.ServerStatus) st
 			all = append(all, &api.MachineLoss{Name: server.Name})
 		}
 		if server.Voter && f.status.Spare == 0 {
-			all[i].Servers = f.serverLoss()
+			all[i].Servers = f.serverLoss(&server)
 		}
 	}
 	return all
 }
 
-func (f *lossForecast) serverLoss() api.ServerLoss {
-	switch {
-	case f.status.Voters > 1:
+func (f *lossForecast) serverLoss(server *api.ServerStatus) api.ServerLoss {
+	if f.status.Voters > 1 {
 		return api.ServersMinority
-	case len(f.Settings().Backups) > 0:
-		return api.ServersRestore
 	}
-	return api.ServersGone
+	loss := api.ServersGone
+	for _, store := range f.Settings().Backups {
+		isEmpty := func(t api.BackupTarget) bool { return t.To == store.To && t.LastVerified.IsZero() && !t.Unknown }
+		if slices.ContainsFunc(f.status.Backups, isEmpty) {
+			continue
+		}
+		if host := hostOfStore(store.To); host != "" && host != address.Of(server.Address).String() {
+			return api.ServersRestore
+		}
+		loss = api.ServersAtRisk
+	}
+	return loss
+}
+
+// hostOfStore returns the host of a bucket. It returns "" for a store that the leader finds on its own machine.
+func hostOfStore(to string) string {
+	bucket, err := url.Parse(to)
+	if err != nil || bucket.Hostname() == "localhost" || address.Of(bucket.Hostname()).IsLoopback() {
+		return ""
+	}
+	return bucket.Hostname()
 }
 
 // addOutcome adds what it takes to compare the machine with others. It runs for each machine, so it must be cheap.
@@ -149,7 +166,8 @@ func (f *lossForecast) addOutcome(m *api.MachineLoss) {
 		}
 	}
 	m.Outcome = api.LossHarmless
-	if f.awaited[m.NodeID] || m.Servers != "" || m.Edge == api.EdgeLossOnly {
+	losesVisitors := m.Edge == api.EdgeLossOnly || m.Edge == api.EdgeLossByHand
+	if f.awaited[m.NodeID] || m.Servers != "" || losesVisitors {
 		m.Outcome = api.LossCommand
 	}
 	for _, o := range f.outages[m.NodeID] {
@@ -185,7 +203,7 @@ func (f *lossForecast) addDetails(m *api.MachineLoss) {
 		return
 	}
 	for _, o := range f.outages[n.ID] {
-		if !f.reader.Sees(o.owner) {
+		if !f.reader.Sees(o.owner) || len(m.Outages) == api.MaxOutages {
 			continue
 		}
 		if !f.reader.Sees(o.Job) {
@@ -260,17 +278,11 @@ func (f *lossForecast) riskOf(n *api.Node, d *api.VolumeData) api.DataAtRisk {
 // mayHaveStore reports whether a store may be lost with a node. Cube can't tell where a directory is mounted from, but
 // several servers have to share it. A bucket is known by its address, which may be one of the cluster's own sites.
 func (f *lossForecast) mayHaveStore(n *api.Node, to string) bool {
-	onlyServer := len(f.status.Servers) == 1 && f.status.Servers[0].Name == n.Name
-	bucket, err := url.Parse(to)
-	if err != nil || bucket.Host == "" {
-		return onlyServer
+	host := hostOfStore(to)
+	if host == "" {
+		return len(f.status.Servers) == 1 && f.status.Servers[0].Name == n.Name
 	}
-	host := bucket.Hostname()
-	ip := address.Of(host)
-	if host == "localhost" || ip.IsLoopback() {
-		return onlyServer
-	}
-	if host == n.Address || host == n.ExternalAddress() || slices.Contains(n.PublicAddresses(), ip) {
+	if host == n.Address || host == n.ExternalAddress() || slices.Contains(n.PublicAddresses(), address.Of(host)) {
 		return true
 	}
 	return slices.ContainsFunc(f.outages[n.ID], func(o outage) bool {

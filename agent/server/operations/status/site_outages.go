@@ -139,8 +139,18 @@ func (g *callGraph) needsOf(j *api.Job, t *api.Task) (needs []need) {
 // calleesInOtherJobs returns the tasks that a task names in its environment, and the backends that it may call. An
 // address is often in a secret, where Cube doesn't look.
 func (g *callGraph) calleesInOtherJobs(caller jobTask) (callees []jobTask) {
-	for _, m := range g.Job(caller.job).Task(caller.task).ServicesInEnv() {
-		if target, ok := g.ResolveService(m.Name); ok {
+	own := g.Job(caller.job)
+	var names []string
+	for _, m := range own.Task(caller.task).ServicesInEnv() {
+		names = append(names, m.Name)
+	}
+	for _, h := range own.Task(caller.task).HostsInEnv() {
+		if own.TaskCalled(h.Host) == nil {
+			names = append(names, h.Host+"."+own.Namespace()+".ns")
+		}
+	}
+	for _, name := range names {
+		if target, ok := g.ResolveService(name); ok {
 			callees = append(callees, jobTask{target.Job, target.Task})
 		}
 	}

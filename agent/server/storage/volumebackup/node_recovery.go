@@ -251,11 +251,13 @@ func (r *nodeRecovery) chooseMoments() {
 // sharePauses returns the volumes that must be of one moment with that of a step, and the backups that each could get.
 // For one that has been restored or is being restored, that is only a stand-in for the backup that it has got.
 func (r *nodeRecovery) sharePauses(step *api.RecoveryStep, v *source) (names []string, backups [][]*manifest) {
-	if v == nil || !v.pauses() {
+	if v == nil || !v.pauses() || v.empty(r.state) {
 		return nil, nil
 	}
 	for _, b := range r.state.AllVolumeBindings() {
-		joins := slices.ContainsFunc(v.together, func(o *source) bool { return o.Ref.ID == b.VolumeID })
+		joins := slices.ContainsFunc(v.together, func(o *source) bool {
+			return o.Ref.ID == b.VolumeID && !o.empty(r.state) // It gets no backups, and must not hold the others back.
+		})
 		related := joins || (b.Instance() == step.Instance && !b.Use.Unused)
 		if !related || slices.Contains(names, b.Volume) {
 			continue

@@ -138,6 +138,10 @@ func (r *rehearsal) findBackup(ctx context.Context, stores []store, name string,
 		f.backups = past
 		f.onlyPast = true
 	}
+	// For a while after a release, "latest" is ambiguous. But Cube itself only proves the data that is in use.
+	if present := where(past, func(m *manifest) bool { return !m.Earlier }); r.order.Scheduled && len(present) > 0 {
+		f.backups = present
+	}
 	return f.selectBackup(ctx, of)
 }
 
@@ -281,6 +285,9 @@ func (r *rehearsal) run(ctx context.Context, by replica.Origin) error {
 		}
 		r.result.Outcome = api.RehearsalFailed
 		r.result.Failure = err.Error()
+		if r.order.Scheduled { // Nobody reads the notes, and they may be the cause.
+			r.result.Failure = strings.Join(append([]string{r.result.Failure}, r.result.Notes...), ". ")
+		}
 	}
 	r.result.Time = r.replica.Time()
 	record := &fsm.RecordRehearsal{Lineages: map[string]string{}, Result: r.result.RehearsalRecord}
@@ -396,6 +403,9 @@ func (r *rehearsal) restore(ctx context.Context) error {
 		err = r.SendBackup(ctx, move, r.worker, change)
 		if err == nil {
 			continue
+		}
+		if r.order.Scheduled && errors.Is(err, errStoreFailed) {
+			return obstacle(api.ObstacleStore)
 		}
 		if api.CodeOf(err) == api.CodeConflict {
 			return notPassed{fmt.Errorf("volume %s could not be restored: %w", m.Volume, err)}

@@ -285,7 +285,8 @@ func (r *rehearsal) runWhileRoom(ctx context.Context, v fsm.BackedUpVolume) erro
 	defer cancel(nil)
 	watching.Go(func() {
 		for signal.Pause(ctx, roomInterval) {
-			if mustMakeWay(r.replica.Snapshot(), v) {
+			state := r.replica.Snapshot()
+			if n := state.Node(r.order.NodeID); mustMakeWay(state, v) || (n != nil && n.Drain != nil) {
 				cancel(obstacle(api.ObstacleWork))
 			} else if err := r.checkRoom(ctx, r.order.NodeID, 0, 0); err != nil {
 				cancel(err)

@@ -401,8 +401,14 @@ func (s *Service) readForRestore(ctx context.Context, move *api.VolumeMove,
 	}
 	// Everybody who sees the volume sees why its move failed.
 	s.logger.Error("failed to restore a volume", "volume", move.Volume.Name, "error", err)
-	return failure("the store failed: see the log of server %s", s.replica.Name())
+	if mayBeDamage(err) {
+		return failure("the backup can't be read: see the log of server %s", s.replica.Name())
+	}
+	return failure("%w: see the log of server %s", errStoreFailed, s.replica.Name())
 }
+
+// errStoreFailed says nothing about the backups in the store.
+var errStoreFailed = errors.New("the store failed")
 
 func findByID(ctx context.Context, stores []store, folder, id string) (_ *manifest, failed error) {
 	for _, store := range stores {

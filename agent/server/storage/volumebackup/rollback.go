@@ -50,6 +50,17 @@ func (r *run) rolledBack() bool {
 	})
 }
 
+// minCount returns rpc.BackupOrder.MinCount. Once the user has accepted a rollback, the count skips the backups that
+// were given up, so that a store which still has one of them as its latest doesn't ask again.
+func (r *run) minCount() (count uint64) {
+	for _, s := range append(slices.Clone(r.volume.Stores), r.status) {
+		if r.acceptsLoss && s.Copy == r.volume.Copy {
+			count = max(count, s.Count)
+		}
+	}
+	return count
+}
+
 func errRolledBack(state *fsm.Snapshot, v fsm.BackedUpVolume) error {
 	d := state.VolumeData(v.NodeID, v.Volume)
 	return failure("the volume has older data than its backups, and gets no new ones until you decide. %s", wording.RolledBackAdvice(&d))

@@ -28,6 +28,7 @@ type run struct {
 	backups []*manifest     // of all volumes with this name, newest first; set by sync
 	onNode  api.NodeVolume  // what the home's node reports; zero if that is not the current copy
 	lastFor time.Time       // see fsm.RecordVolumeBackup
+	decided bool            // likewise
 
 	readers *readers
 	now     func() time.Time
@@ -176,7 +177,8 @@ func (r *run) save(ctx context.Context) error {
 		return public{err}
 	}
 	err := r.apply(&fsm.RecordVolumeBackup{Volume: r.volume.Ref, Lineage: r.volume.Lineage,
-		Restore: r.volume.Restore, To: r.store.to, Results: r.status.VolumeBackupResults, LastFor: r.lastFor})
+		Restore: r.volume.Restore, To: r.store.to, Results: r.status.VolumeBackupResults, LastFor: r.lastFor,
+		Decided: r.decided})
 	if err != nil {
 		return public{err}
 	}
@@ -234,6 +236,7 @@ func (r *run) setLast(m *manifest) {
 	r.status.Bases = r.logBases()
 	r.status.System = m.System
 	r.status.Moment = m.Moment
+	r.status.Copy, r.status.Count = m.Copy.ID, m.Copy.Backups
 	if m.ID == r.status.LastID {
 		return
 	}
@@ -354,6 +357,7 @@ func (r *run) backUp(ctx context.Context, from *source, node *api.Node, call nod
 	r.setLast(m)
 	r.status.Failures, r.status.Error = 0, ""
 	r.status.Newer = time.Time{}
+	r.decided = r.acceptsLoss
 	r.status.Damage = ""
 	if err := r.save(ctx); err != nil {
 		return m, err
@@ -430,7 +434,7 @@ func (r *run) copy(ctx context.Context, m *manifest, from *source, call nodeCall
 	progress func(api.VolumeBackupProgress)) ([]byte, error) {
 	repo, earlier := m.repository, where(r.backups, m.repository.holds)
 	order := rpc.BackupOrder{Volume: from.Volume, Copy: from.Copy, Password: repo.password(), Policy: from.policy,
-		Allocation: from.row.ID, Together: r.joint}
+		Allocation: from.row.ID, Together: r.joint, MinCount: r.minCount()}
 	if len(earlier) == 0 {
 		if err := repo.run(ctx, backup.FullAccess, restic.Repository.Init); err != nil {
 			return nil, err

@@ -87,13 +87,18 @@ func (s *Service) read(ctx context.Context, m *manifest, work func() error) erro
 	if err == nil || m.Damaged {
 		return err
 	}
-	if isDamage(err) || strings.Contains(err.Error(), restic.ErrDamaged.Error()) {
+	if mayBeDamage(err) {
 		select {
 		case s.suspects <- m:
 		default:
 		}
 	}
 	return err
+}
+
+// mayBeDamage is isDamage for an error that may have come from a node, as text.
+func mayBeDamage(err error) bool {
+	return isDamage(err) || strings.Contains(err.Error(), restic.ErrDamaged.Error())
 }
 
 func (s *Service) verifySuspects(ctx context.Context) error {

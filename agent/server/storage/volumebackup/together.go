@@ -135,7 +135,8 @@ func otherMoments(p *api.Permissions, state *fsm.Snapshot, m *manifest, node str
 	}
 	for _, o := range v.together {
 		row, _ := state.BackedUpVolume(o.Ref)
-		if o != v && row.RestoredMoment != m.Moment && p.Sees(o.job.Name) {
+		fits := row.RestoredMoment == m.Moment && !o.active
+		if o != v && !fits && p.Sees(o.job.Name) {
 			warnings = append(warnings, wording.KeepsItsData(m.Job, o.fullName()))
 		}
 	}

@@ -2,15 +2,18 @@ package volumes
 
 import (
 	"context"
+	"slices"
 
 	"cube/api"
 	"cube/api/wording"
 	"cube/internal/model"
 )
 
-// CheckSQLiteFiles refuses to mount a SQLite database of an existing volume as a single writable file. A node that
-// doesn't answer holds up nothing. For the files that would fill a volume, the command line does the same. Cube
-// doesn't look into host paths, so they only get a warning.
+// maxAskedHosts is how many nodes are asked about a host path. Each may take a moment.
+const maxAskedHosts = 9
+
+// CheckSQLiteFiles refuses to mount a SQLite database as a single writable file, if it is in a volume or on a host.
+// A node that doesn't answer holds up nothing. For the files that would fill a volume, the command line does the same.
 func (s *Service) CheckSQLiteFiles(ctx context.Context, jobs []*api.Job) (warnings []api.Problem, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, registerWait)
 	defer cancel()
@@ -22,6 +25,9 @@ func (s *Service) CheckSQLiteFiles(ctx context.Context, jobs []*api.Job) (warnin
 		}
 		for _, t := range j.Tasks {
 			for _, p := range t.WrittenHostPaths() {
+				if s.hostHasSQLite(ctx, j, p.Source) {
+					return nil, wording.SQLiteHostFile(p)
+				}
 				warnings = append(warnings, wording.MaybeSQLiteFile(j.Name, p.Source)...)
 			}
 		}
@@ -31,15 +37,39 @@ func (s *Service) CheckSQLiteFiles(ctx context.Context, jobs []*api.Job) (warnin
 
 func (s *Service) holdsSQLite(ctx context.Context, j *api.Job, r api.VolumeRequest) bool {
 	for _, n := range s.copiesOf(j, r) {
-		w, err := s.dispatcher.WorkerOf(n.ID)
-		if err != nil {
-			continue
-		}
 		look := model.VolumeChange{Step: model.VolumeLook, Name: n.volume, Subpath: r.MountedPath()}
-		found, err := w.Volume(ctx, look)
-		if err == nil && found.IsSQLite {
+		if s.findsSQLite(ctx, n.ID, look) {
 			return true
 		}
 	}
 	return false
+}
+
+func (s *Service) hostHasSQLite(ctx context.Context, j *api.Job, path string) bool {
+	snapshot := s.replica.Snapshot()
+	var nodes []string
+	for _, b := range snapshot.AllHostBindings() {
+		if b.Job == j.Name && b.Source == path {
+			nodes = append(nodes, b.NodeID)
+		}
+	}
+	if len(nodes) == 0 {
+		for n := range snapshot.Nodes() {
+			if s.dispatcher.Reaches(n) {
+				nodes = append(nodes, n.ID)
+			}
+		}
+	}
+	return slices.ContainsFunc(nodes[:min(len(nodes), maxAskedHosts)], func(node string) bool {
+		return s.findsSQLite(ctx, node, model.VolumeChange{Step: model.VolumeLookAtHost, Subpath: path})
+	})
+}
+
+func (s *Service) findsSQLite(ctx context.Context, node string, look model.VolumeChange) bool {
+	w, err := s.dispatcher.WorkerOf(node)
+	if err != nil {
+		return false
+	}
+	found, err := w.Volume(ctx, look)
+	return err == nil && found.IsSQLite
 }

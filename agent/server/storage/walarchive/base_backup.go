@@ -21,6 +21,9 @@ type BaseBackup struct {
 // methods, it may be called at any time, because it has a session of its own.
 func (d *Database) StartBackup(ctx context.Context) (*BaseBackup, error) {
 	session, err := d.config.Instance.connectSQL(ctx, d.about, forBackup)
+	if codeOf(err) == codeTooManyConnections { // max_wal_senders only has room for the log.
+		session, err = d.config.Instance.connectSQL(ctx, d.about, forSQL)
+	}
 	if err != nil {
 		return nil, err
 	}

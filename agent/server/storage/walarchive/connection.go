@@ -213,6 +213,7 @@ const (
 	classInvalidAuthorization = "28" // a prefix
 	codeInvalidCatalogName    = "3D000"
 	codeInsufficientPrivilege = "42501"
+	codeTooManyConnections    = "53300"
 	codeCannotConnectNow      = "57P03"
 	codeUndefinedFile         = "58P01"
 )

@@ -13,7 +13,10 @@ import (
 const (
 	listDatabases = `SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate AND datconnlimit <> -2
 		ORDER BY oid DESC LIMIT 20`
-	readTables = `DO $$ DECLARE t regclass; BEGIN
+	// The role and the time limits that the user has set are meant for the app.
+	readTables = `SET role = none; SELECT count(set_config(name, '0', false)) FROM pg_settings
+		WHERE name IN ('statement_timeout', 'transaction_timeout', 'lock_timeout');
+		DO $$ DECLARE t regclass; BEGIN
 		FOR t IN SELECT oid FROM pg_class WHERE relkind = 'r' AND relpersistence = 'p' ORDER BY relpages DESC LIMIT 200
 		LOOP EXECUTE format('SELECT * FROM ONLY %s LIMIT 100', t); END LOOP; END $$`
 )

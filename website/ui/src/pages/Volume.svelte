@@ -107,7 +107,9 @@
                 {#each volume.Backups ?? [] as store}
                   {const problem = $derived(store.Damage ?? store.Error ?? store.Log?.Error)}
                   <p>{store.Every ? `Every ${duration(store.Every / 1e6)}` : 'Only on request,'} to {store.To}</p>
-                  {#if store.Log?.Since}
+                  {#if store.Log?.Unknown}
+                    <p>The database's log isn't stored while the cluster has no leader</p>
+                  {:else if store.Log?.Since}
                     <p>
                       The database's log covers {dateAndTime(store.Log.Since)} to
                       {store.Log.Until ? dateAndTime(store.Log.Until) : 'the last seconds'}

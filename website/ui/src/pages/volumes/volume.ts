@@ -41,6 +41,7 @@ export function statusOf(volume: VolumeView): { tone: Tone; status: string } {
   }
   if (Problem) return { tone: Problem.Severity, status: Emptied ? 'emptied or swapped' : 'second copy' };
   if (!NodeStatus || NodeStatus === 'down') return { tone: 'error', status: `node ${NodeStatus || 'removed'}` };
+  if (volume.Unknown) return { tone: 'warning', status: 'unknown' };
   if (State === 'pending') return { tone: 'busy', status: 'being created' };
   if (Gone || State === 'missing') return { tone: 'error', status: 'missing' };
   return Claims?.length ? { tone: 'ok', status: 'in use' } : { tone: 'idle', status: 'unused' };
@@ -53,4 +54,4 @@ export const lastGoodBackup = ({ Backups = [] }: VolumeView): string | undefined
 
 /** Reports whether a store has the database's log up to the last seconds. */
 export const isContinuous = ({ Backups = [] }: VolumeView) =>
-  Backups.some(({ Log, Damage }) => Log?.Since && !Log.Until && !Damage);
+  Backups.some(({ Log, Damage }) => Log?.Since && !Log.Until && !Log.Unknown && !Damage);
