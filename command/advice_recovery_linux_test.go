@@ -65,8 +65,10 @@ func TestAdviceOnWaitingDeployment(t *testing.T) {
 func TestAdviceOnLostNode(t *testing.T) {
 	withCluster(t, 2, func(u user) {
 		u.c.Clients[1].Crash()
-		u.comesToShow("Node is down", "cluster", "status")
-		u.follows("If the machine is gone for good, run")
+		u.comesToShow("If the machine is gone for good, run 'cube node recover n2'", "cluster", "status")
+		u.types(1, "node", "recover", "n2")
+		u.complains("add -machine-is-off n2")
+		u.types(0, "node", "recover", "-machine-is-off", "n2", "n2")
 		u.hasNoProblems()
 	})
 }
