@@ -283,6 +283,24 @@ func TestRecoveryNeitherSplitsNorRevivesData(t *testing.T) {
 	})
 }
 
+// The lost machine's trash has a copy of the volume that is already elsewhere.
+func TestRecoveryFollowsAVolumeThatWasRestoredByHand(t *testing.T) {
+	tier.Slow(t)
+	withBackups(t, 1, func(o *operator, _ *app) {
+		m := o.machineOf("db")
+		o.runOn(m, "default", "job \"site\" {\ntogether = true\n"+writingTask("a", backedUp, "")+
+			writingTask("b", backedUp, "")+"}")
+		o.expect(0, "volume restore a latest")
+		o.pause(90)
+		var list api.VolumeBackupList
+		m.check(json.Unmarshal([]byte(o.expect(0, "volume backup list -json a").out), &list))
+		o.lose(m)
+		o.expect(0, "volume restore a "+list.Backups[0].ID)
+		o.expect(0, "node recover "+m.Name, "in the trash", "Restored volume b_site")
+		o.Runs("site", 2, time.Minute)
+	})
+}
+
 func TestRecoveryNamesTheWriterOfAVolume(t *testing.T) {
 	replay(t, func(o *operator, _ *app) {
 		m := o.Clients[0]

@@ -125,7 +125,8 @@ func (r *nodeRecovery) rulesOut(g *volumeGroup, n *api.Node) string {
 		return "restic is not installed"
 	}
 	for _, step := range r.plan.Steps {
-		if step.Move != nil || !slices.Contains(g.Volumes, step.Volume) {
+		needsPlace := step.Move == nil && step.Action != api.RecoverDrop
+		if !needsPlace || !slices.Contains(g.Volumes, step.Volume) {
 			continue
 		}
 		v := n.Volume(step.Volume)
