@@ -53,15 +53,17 @@ func VolumeBackupProblem(d *api.VolumeData, now time.Time) (_ api.Problem, ok bo
 		p.Hint = "To see what holds it up, run " + backUp + "."
 	}
 	p.Reason = strings.TrimSuffix(p.Reason, ".")
+	if d.LostNode != "" {
+		p.Reason, _, _ = strings.Cut(p.Reason, ". To ") // The advice in an earlier error needs the machine.
+		p.Hint = LostMachineAdvice(d.LostNode) + "."
+	}
 	good := api.LastGoodBackup(d.Backups)
 	if good == nil {
 		p.Reason += ". The volume has no good backup."
 		return p, true
 	}
 	p.Reason += ". The last good backup is from " + good.LastGood.UTC().Format("2006-01-02 15:04 MST") + logEnd(d)
-	if d.LostNode != "" {
-		p.Hint = LostMachineAdvice(d.LostNode) + "."
-	} else if d.Lost {
+	if d.Lost && d.LostNode == "" {
 		p.Hint = "If the data is permanently lost, run '" + d.RestoreCommand() + "'."
 	}
 	return p, true

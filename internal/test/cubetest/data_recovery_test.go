@@ -62,7 +62,10 @@ func (o *operator) loseMachineForGood(a *app) {
 		s := o.cube(line)
 		s.out = forecastSection.ReplaceAllString(s.out, "") // It is about the living machines.
 		for _, advice := range s.suggestions() {
-			if machineAdvice.MatchString(advice) && advice != "node recover "+m.Name {
+			isForWipe := slices.ContainsFunc(o.wiped, func(v string) bool {
+				return v != a.volume && strings.Contains(advice, v)
+			})
+			if machineAdvice.MatchString(advice) && advice != "node recover "+m.Name && !isForWipe {
 				o.fail("'cube %s' has other advice for a dead machine: cube %s", line, advice)
 			}
 		}

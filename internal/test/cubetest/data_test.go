@@ -387,7 +387,7 @@ func (o *operator) bringBack(a *app) {
 			if m := startEmpty.FindStringSubmatch(status.out); o.consents && m != nil {
 				o.insist(strings.Replace(m[1], "<node>", o.workingMachine().Name, 1))
 			}
-			if s := o.follow(status.suggestions()); s.refused() {
+			if s := o.follow(status.suggestions()); s.code != 0 { // A recovery may end with a decision.
 				o.follow(s.suggestions())
 			}
 			o.pause(10 + 10*round)
