@@ -27,6 +27,7 @@ type operator struct {
 	saved     snapshotFacts
 	wiped     []string               // the volumes that a fault has emptied
 	heir      string                 // the job that has got a volume in the latest handover
+	handed    string                 // that volume
 	pager     *pager                 // optional
 	awayStore atomic.Pointer[string] // see resticTwin
 	setting
@@ -142,9 +143,13 @@ func (o *operator) jobCommands() []action {
 			}
 		}
 	}
-	mountInside := risky(func(f *taskFile) {
-		f.inner = pick(o.r, "", "volume", "scratch", "host", when(o.compose, "image"))
-	})
+	mountInside := func(a *app) {
+		if o.heir != a.job && strings.HasPrefix(o.handed, "uploads_"+a.name) {
+			o.count("the inner volume was handed to another job") // So Cube doesn't ask before this one drops it.
+			return
+		}
+		risky(func(f *taskFile) { f.inner = pick(o.r, "", "volume", "scratch", "host", when(o.compose, "image")) })(a)
+	}
 	return []action{
 		{2, func(a *app) { o.harmless(a, "task restart %s", a.job) }},
 		{1, o.stopInstance},

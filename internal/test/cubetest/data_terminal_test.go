@@ -192,7 +192,7 @@ func (o *operator) enter(line string) screen {
 		o.noteRelease(place{name: "db-data", machine: o.named(m[1]).Name})
 	}
 	if words := strings.Fields(line); strings.HasPrefix(line, "volume handover ") && s.code == 0 {
-		o.heir = api.ShortName(words[len(words)-1])
+		o.handed, o.heir = words[len(words)-2], api.ShortName(words[len(words)-1])
 	}
 	if *verbose {
 		o.tell("    exit code %d\n%s%s", s.code, s.out, s.err)
