@@ -389,14 +389,14 @@ func (r *request) canGatherOn(to, from *api.Node, lastRanOn string) bool {
 	return to.ID != lastRanOn || r.blocksMove(from, to)
 }
 
-// blocksMove reports whether a node's configuration has a directory under the name of a volume that the job has on
-// another node. A move can't replace such a directory.
+// blocksMove reports whether a node has a configured directory or other data under the name of a volume that the job
+// has on another node. A move replaces neither.
 func (r *request) blocksMove(to, from *api.Node) bool {
 	for b := range r.view.state.VolumeBindings(r.job.VolumeOwner(), "") {
 		if b.NodeID != from.ID || !r.job.Needs(b) {
 			continue
 		}
-		if v := to.Volume(b.Volume); v != nil && v.Made == nil {
+		if v := to.Volume(b.Volume); v != nil && (v.Made == nil || !v.Empty) {
 			return true
 		}
 	}
