@@ -110,8 +110,8 @@ func (l *ACMELoop) pass(ctx context.Context, g *errgroup.Group) (next time.Time,
 	return earliest(next, nextCleanup), nil
 }
 
-// due returns the attempts to start, and when to check again. Renewals come first, followed by the namespaces that have
-// placed the fewest orders.
+// due returns the attempts to start, and when to check again. Renewals and expired certificates come first, followed by
+// the namespaces that have placed the fewest orders.
 func (l *ACMELoop) due(snapshot *fsm.Snapshot, clusterKey *seal.Key, hosts []fsm.TLSHost,
 	now time.Time) (due []*attempt, next time.Time) {
 	next = now.Add(time.Hour)
@@ -129,7 +129,7 @@ func (l *ACMELoop) due(snapshot *fsm.Snapshot, clusterKey *seal.Key, hosts []fsm
 		}
 	}
 	rank := func(a *attempt) int {
-		if scheduledRenewal(&a.row, now) {
+		if isUrgent(&a.row, now) {
 			return -1
 		}
 		return ordersBy(account.Orders, a.namespace())

@@ -1,6 +1,8 @@
 package certificates
 
 import (
+	"errors"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -67,6 +69,7 @@ func TestDueHosts(t *testing.T) {
 	}
 	check("at first", key, 0, "cb")
 	check("at the renewal time", key, 61*day, "acb")
+	check("after the expiry", key, 91*day, "acb")
 	check("after a restore without the recovery key", seal.NewKey(), 0, "cba")
 	if err := l.pause(time.Now().Add(day), ""); err != nil {
 		t.Fatal(err)
@@ -94,5 +97,38 @@ func TestNewSettingsEndTheBackoff(t *testing.T) {
 	due, _ := l.due(l.Machine.Snapshot(), key, hosts, time.Now())
 	if len(due) != 1 || due[0].row.Host != "failed.test" {
 		t.Errorf("%d hosts are due, want only failed.test", len(due))
+	}
+}
+
+func TestOrderLimitNeverDelaysExpiredCertificate(t *testing.T) {
+	l := loopWithCertificate(t, seal.NewKey())
+	now := time.Now()
+	orders := slices.Repeat([]fsm.RecentOrder{{At: now, Namespace: "shop"}}, maxOrdersPerHour)
+	if err := l.changeAccount(func(a *fsm.ACMEAccount) { a.Orders = orders }); err != nil {
+		t.Fatal(err)
+	}
+	expiringIn := func(d time.Duration) *fsm.KeyPair {
+		return &fsm.KeyPair{CertificateInfo: api.CertificateInfo{NotAfter: now.Add(d)}}
+	}
+	for name, c := range map[string]struct {
+		row  fsm.ACMEHost
+		wait time.Duration
+	}{
+		"new host":                      {fsm.ACMEHost{}, time.Hour},
+		"requested":                     {fsm.ACMEHost{Current: expiringIn(day)}, time.Hour},
+		"requested just before the end": {fsm.ACMEHost{Current: expiringIn(20 * time.Minute)}, 20 * time.Minute},
+		"scheduled":                     {fsm.ACMEHost{Current: expiringIn(day), Renewal: fsm.Renewal{At: now}}, 0},
+		"expired":                       {fsm.ACMEHost{Current: expiringIn(-time.Second)}, 0},
+	} {
+		err := (&attempt{loop: l, job: "shop:web", row: c.row}).checkOrderLimit()
+		var wait time.Duration
+		if p, ok := errors.AsType[*postponed](err); ok {
+			wait = p.until.Sub(now)
+		} else if err != nil {
+			t.Fatal(err)
+		}
+		if wait != c.wait {
+			t.Errorf("%s: waits for %s, want %s", name, wait, c.wait)
+		}
 	}
 }

@@ -67,7 +67,7 @@ func (a *attempt) placeOrder(ctx context.Context) error {
 		return err
 	}
 	account, now := a.loop.account(), a.now()
-	if !scheduledRenewal(&a.row, now) {
+	if !isUrgent(&a.row, now) {
 		account.Orders = append(recentOrders(account.Orders, now), fsm.RecentOrder{At: now, Namespace: a.namespace()})
 	}
 	if err == nil {

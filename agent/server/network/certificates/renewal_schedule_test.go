@@ -72,22 +72,22 @@ func TestBackoff(t *testing.T) {
 func TestOrderLimit(t *testing.T) {
 	var orders []fsm.RecentOrder
 	place := func(namespace string, now time.Time) (n int) {
-		for ; n < 100 && orderAllowedAt(orders, api.RootNamespace(namespace), now) == now; n++ {
+		for ; n < 1000 && orderAllowedAt(orders, api.RootNamespace(namespace), now) == now; n++ {
 			orders = append(orders, fsm.RecentOrder{At: now, Namespace: api.RootNamespace(namespace)})
 		}
 		return n
 	}
-	if greedy, other := place("greedy", onDay(0)), place("other", onDay(0)); greedy != 20 || other != 2 {
-		t.Errorf("placed %d and %d orders, want 20 and 2", greedy, other)
+	if greedy, other := place("greedy", onDay(0)), place("other", onDay(0)); greedy != 100 || other != 2 {
+		t.Errorf("placed %d and %d orders, want 100 and 2", greedy, other)
 	}
 	for _, namespace := range "abcdefghijklmnop" {
 		place(string(namespace), onDay(0))
 	}
 	later := onDay(0).Add(time.Hour)
-	if at := orderAllowedAt(orders, "greedy", onDay(0)); len(orders) != 40 || at != later {
+	if at := orderAllowedAt(orders, "greedy", onDay(0)); len(orders) != 120 || at != later {
 		t.Errorf("placed %d orders, and the next is allowed at %s", len(orders), at)
 	}
-	if n := place("greedy", later); n != 20 {
+	if n := place("greedy", later); n != 100 {
 		t.Errorf("placed %d orders an hour later", n)
 	}
 }
