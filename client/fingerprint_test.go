@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -163,3 +164,41 @@ func (brokenMachine) Fingerprint(string) (map[string]string, api.Resources, erro
 }
 
 var errBrokenMachine = errors.New("no /proc here")
+
+// machineWithDisk has a disk of 5000 MiB.
+type machineWithDisk struct{ free atomic.Int64 }
+
+func (m *machineWithDisk) Fingerprint(string) (map[string]string, api.Resources, error) {
+	return nil, api.Resources{CPU: 1000, Memory: 1024, Disk: m.free.Load()}, nil
+}
+
+func (m *machineWithDisk) Load(string) (*api.NodeLoad, error) {
+	return &api.NodeLoad{Disk: 5000 - m.free.Load(), DiskTotal: 5000}, nil
+}
+
+func TestFreedDiskSpaceIsNoticed(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		machine := &machineWithDisk{}
+		machine.free.Store(70)
+		w.tune = func(c *Config) { c.Machine = machine }
+		w.up()
+		for _, step := range []struct {
+			what           string
+			free, capacity int64
+			registrations  int
+		}{
+			{"a log is rotated", 90, 70, 1},
+			{"a large file is deleted", 3000, 3000, 2},
+			{"instances use what they have reserved", 1000, 3000, 2},
+			{"they delete it, and a little more", 3010, 3000, 2},
+			{"the disk is emptied", 4900, 4900, 3},
+		} {
+			machine.free.Store(step.free)
+			w.after(time.Minute)
+			all := w.s.registrations()
+			if got := all[len(all)-1].Node.Resources.Disk; got != step.capacity || len(all) != step.registrations {
+				t.Errorf("%+v: got %d MiB after %d registrations", step, got, len(all))
+			}
+		}
+	})
+}

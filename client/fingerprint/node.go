@@ -45,7 +45,6 @@ type Config struct {
 type Node struct {
 	cfg        Config
 	attributes map[string]string // machine attributes
-	total      api.Resources     // including the reserved resources
 
 	// node holds the current description, which is replaced rather than modified in place.
 	node           atomic.Pointer[api.Node]
@@ -56,6 +55,7 @@ type Node struct {
 
 	mu           sync.Mutex // guards the fields below
 	settings     Settings
+	total        api.Resources // including the reserved resources
 	driverInfos  map[string]api.DriverInfo
 	outages      map[string]api.DriverInfo // the drivers whose engine is down
 	devices      foundDevices
@@ -121,6 +121,9 @@ func (n *Node) Watch(ctx context.Context, upkeep func(context.Context), register
 			return
 		}
 		n.fingerprintDevices(all)
+		if all {
+			n.fingerprintDisk()
+		}
 		upkeep(ctx)
 		n.FingerprintVolumes()
 		n.fingerprintOrphans(ctx)
@@ -201,6 +204,7 @@ func (n *Node) Update() {
 	n.mu.Lock()
 	infos, devices, volumes, orphans := n.driverStatuses(), n.devices, n.volumes, n.orphans
 	specialFiles, lowDisks := n.specialFiles, n.lowDisks
+	total := n.total
 	n.mu.Unlock()
 	attributes := maps.Clone(n.attributes)
 	if attributes == nil {
@@ -241,7 +245,7 @@ func (n *Node) Update() {
 	}
 	settings := n.Settings()
 	node := &api.Node{
-		Attributes: attributes, Meta: settings.Meta, Resources: settings.available(n.total), Access: settings.Access,
+		Attributes: attributes, Meta: settings.Meta, Resources: settings.available(total), Access: settings.Access,
 		Drivers: infos, Devices: devices.groups, Volumes: volumes.list, Trash: volumes.trash,
 		SharedDirectories: volumes.shared, SpecialFiles: specialFiles, LowDisks: lowDisks,
 	}

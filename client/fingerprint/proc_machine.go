@@ -80,12 +80,7 @@ func (m *procMachine) Fingerprint(diskPath string) (map[string]string, api.Resou
 	if err != nil {
 		return nil, total, err
 	}
-	const mibPerGiB = 1 << 10
-	if free >= 10*mibPerGiB {
-		// Round down to whole GiB so that the fingerprint is usually stable across agent restarts.
-		free -= free % mibPerGiB
-	}
-	total = api.Resources{CPU: int64(cores) * 1000, Memory: int64(memory.MemTotal >> 10), Disk: free}
+	total = api.Resources{CPU: int64(cores) * 1000, Memory: int64(memory.MemTotal >> 10), Disk: roundDisk(free)}
 	m.addOptional(attrs)
 	return attrs, total, nil
 }
@@ -224,7 +219,7 @@ func cpuUsage(before, after linux.CPUStat, total int64) int64 {
 	return total * b / (b + idle)
 }
 
-// DetectMachine detects the attributes and resources that don't change while the agent is running.
+// DetectMachine detects the machine's attributes and resources. Of those, only the disk capacity changes later.
 func (n *Node) DetectMachine() error {
 	attributes, total, err := n.cfg.Machine.Fingerprint(n.cfg.DataDir)
 	if err != nil {
