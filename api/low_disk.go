@@ -23,7 +23,9 @@ type DiskUse struct {
 	Kind DiskUseKind `json:",omitempty"`
 	Name string      `json:",omitempty"`
 	Size int64       `json:",omitempty"` // bytes
-	// Other is how many bytes belong to no volume and no job, such as images and the operating system.
+	// BuildCache is how many bytes 'docker builder prune' would free. It is 0 unless that is at least 5% of the disk.
+	BuildCache int64 `json:",omitempty"`
+	// Other is how many bytes belong to no volume, no job and no build cache, such as images and the system.
 	Other int64 `json:",omitempty"`
 }
 

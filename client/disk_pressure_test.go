@@ -14,7 +14,10 @@ import (
 	"cube/api/wording"
 	"cube/client/driver"
 	"cube/internal/lib/diskspace"
+	"cube/internal/model"
 )
+
+const smallBuildCache = 1000 // bytes
 
 // withFiles is a driver whose containers have written files.
 type withFiles struct {
@@ -25,6 +28,8 @@ type withFiles struct {
 func (withFiles) DataDirs(context.Context) ([]string, error) { return []string{"/engine"}, nil }
 
 func (d withFiles) DiskUse(context.Context) ([]driver.DiskUse, error) { return *d.uses.Load(), nil }
+
+func (withFiles) BuildCacheSize(context.Context) (int64, error) { return smallBuildCache, nil }
 
 func TestLowDiskNamesWhatUsesTheMost(t *testing.T) {
 	const mib = 1 << 20
@@ -69,6 +74,30 @@ func TestLowDiskNamesWhatUsesTheMost(t *testing.T) {
 			}
 			w.wantPhase(blog, 0, api.PhaseRunning)
 			w.wantPhase(shop, 0, api.PhaseRunning)
+		})
+	}
+}
+
+func TestBuildCacheOnlyCountsOnTheDataDisk(t *testing.T) {
+	for engineDevice, want := range map[uint64]int64{0: smallBuildCache, 1: 0} {
+		inWorld(t, func(t *testing.T, w *world) {
+			w.tune = func(c *Config) {
+				c.NewDrivers = func(o driver.Owner) ([]driver.Driver, error) {
+					return []driver.Driver{withFiles{Driver: w.engine.Driver(o)}}, nil
+				}
+				c.SpaceOf = func(path string) (diskspace.Space, error) {
+					space := diskspace.Space{Size: 1 << 30, Free: 1 << 30, InMemory: true}
+					if path == "/engine" {
+						space.Device = engineDevice
+					}
+					return space, nil
+				}
+			}
+			w.up()
+			facts, err := w.c.Facts(t.Context(), &model.FactsRequest{OnlyBuildCache: true})
+			if err != nil || facts.BuildCache != want {
+				t.Errorf("with the engine on device %d: got %+v, %v, want %d", engineDevice, facts, err, want)
+			}
 		})
 	}
 }

@@ -15,6 +15,11 @@ const engineFactsTimeout = 5 * time.Second
 
 // Facts implements rpc.Worker.
 func (c *Client) Facts(ctx context.Context, r *model.FactsRequest) (*model.MachineFacts, error) {
+	if r.OnlyBuildCache {
+		ctx, cancel := context.WithTimeout(ctx, model.BuildCacheTimeout)
+		defer cancel()
+		return &model.MachineFacts{BuildCache: c.disks.BuildCacheOnDataDisk(ctx)}, nil
+	}
 	start := time.Now()
 	probed := c.probePeers(ctx, r.Peers)
 	facts := &model.MachineFacts{Engine: c.engineFacts(ctx, r.Images[:min(len(r.Images), api.MaxImageChecks)])}

@@ -236,7 +236,7 @@ func RefusedUploadProblem(u model.RefusedUpload) api.Problem {
 		Summary: "The image store refuses uploads",
 		Reason: "The image store had no room for " + u.Name + " in namespace " + u.Namespace +
 			", so it can't be deployed.",
-		Hint: "Look for unused images with 'cube image list', or give the servers more space (image_store_size). Then upload it again."}
+		Hint: "Look for unused images with 'cube image list', and upload it again. If there is still no room, the error says what to do."}
 }
 
 // HoldProblem describes a cluster that nobody has resumed since it was restored.

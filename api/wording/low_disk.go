@@ -50,14 +50,24 @@ func diskUse(u api.DiskUse) string {
 	largest += " (" + api.FormatBytes(u.Size) + ")"
 	other := "images and files outside Cube (" + api.FormatBytes(u.Other) + ")"
 	switch {
+	case u.BuildCache > max(u.Size, u.Other):
+		return " The most space goes to Docker's build cache (" + api.FormatBytes(u.BuildCache) + ")."
 	case u.Size+u.Other == 0:
 		return ""
 	case u.Size == 0:
 		return " The most space goes to " + other + "."
+	case u.BuildCache > u.Size:
+		return " The most space goes to " + other + ", and then to Docker's build cache."
 	case u.Size < u.Other:
 		return " The most space goes to " + other + ", and then to " + largest + "."
 	}
 	return " The most space goes to " + largest + "."
+}
+
+// PruneBuildCache says how to free the given number of bytes on a machine. It is a sentence without its period.
+func PruneBuildCache(machine string, size int64) string {
+	return fmt.Sprintf("Run 'docker builder prune' on %s to free the %s in Docker's build cache", machine,
+		api.FormatBytes(size))
 }
 
 // PreviewCrowdedOut says why Cube has deleted a preview early. See api.Preview.FullNode.
@@ -66,6 +76,9 @@ func PreviewCrowdedOut(node string) string { return "a disk of node " + node + "
 func lowDiskHint(d api.LowDisk) string {
 	if d.Inodes {
 		return fmt.Sprintf("Find the directories with the most files with 'du -x --inodes -d 3 %s | sort -n', and clean them up.", d.Mount)
+	}
+	if d.Use.BuildCache > 0 {
+		return PruneBuildCache("the machine", d.Use.BuildCache) + ". If that isn't enough, free up other space, or enlarge the disk."
 	}
 	return fmt.Sprintf("Free up space, or enlarge the disk. 'cube volume list' shows the size of volumes, and 'du -xh -d 3 %s | sort -h' on the machine shows the rest.", d.Mount)
 }

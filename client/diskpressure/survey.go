@@ -18,6 +18,8 @@ const (
 	surveyInterval = 10 * time.Minute
 	// surveyRestFactor keeps measuring at a tenth of the time, however many files there are.
 	surveyRestFactor = 10
+	// minCachePercent is how much of a disk the build cache must take to be a cause of its shortage.
+	minCachePercent = 5
 )
 
 // user is something that takes space on a disk.
@@ -75,6 +77,13 @@ func (w *Watcher) survey(ctx context.Context, d disk) {
 		return
 	}
 	use := largestUser(ctx, areas, space, d.layers)
+	if d.layers {
+		cache := min(w.buildCache(ctx), use.Other)
+		if cache >= space.Size/100*minCachePercent {
+			use.BuildCache = cache
+			use.Other -= cache
+		}
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.uses[d.device] = use

@@ -78,6 +78,8 @@ type DiskUser interface {
 	DataDirs(ctx context.Context) ([]string, error)
 	// DiskUse measures the containers, which can take long.
 	DiskUse(ctx context.Context) ([]DiskUse, error)
+	// BuildCacheSize returns how many bytes in the first directory are left from builds, and can be pruned.
+	BuildCacheSize(ctx context.Context) (int64, error)
 }
 
 // DiskUse describes what a container keeps in a driver's data directories.

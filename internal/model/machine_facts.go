@@ -19,7 +19,13 @@ type FactsRequest struct {
 	Images   []JobImage   `json:",omitempty"` // images to look up in their registries; at most api.MaxImageChecks
 	Unpinned []JobImage   `json:",omitempty"` // images whose copies to report; at most api.MaxImageChecks
 	Peers    []netip.Addr `json:",omitempty"` // private addresses to contact; at most MaxProbedPeers
+
+	// OnlyBuildCache asks for MachineFacts.BuildCache instead of the other facts. It costs the engine much more.
+	OnlyBuildCache bool `json:",omitempty"`
 }
+
+// BuildCacheTimeout is how long a node waits for its engine to measure the build cache. A user waits for the answer.
+const BuildCacheTimeout = 10 * time.Second
 
 // ServerFactsRequest asks a server for its MachineFacts.
 type ServerFactsRequest struct {
@@ -39,6 +45,7 @@ type MachineFacts struct {
 	ImageCopies []ImageCopy       `json:",omitempty"` // of FactsRequest.Unpinned
 	SilentPeers []netip.Addr      `json:",omitempty"` // those of FactsRequest.Peers that did not respond
 	SmallPaths  []PathMTU         `json:",omitempty"` // those of them that only small packets reach
+	BuildCache  int64             `json:",omitempty"` // bytes that can be pruned on the disk of the data directory
 
 	// Only servers set the following fields.
 	Unreachable []string     `json:",omitempty"` // IDs of the servers that this server can't connect to

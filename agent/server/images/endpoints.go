@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -14,7 +13,6 @@ import (
 	"cube/agent/server/core/replica"
 	"cube/agent/server/images/imagestore"
 	"cube/api"
-	"cube/api/brief"
 	"cube/fsm"
 	"cube/internal/lib/ociarchive"
 	"cube/internal/model"
@@ -76,11 +74,8 @@ func (s *Service) BeginImagePush(ctx context.Context, p api.ImagePush) ([]api.Bl
 			missing, err = s.leaseUpload(ctx, set)
 		}
 	}
-	if api.CodeOf(err) == api.CodeTooLarge {
-		err = fmt.Errorf("%w. %s", err, howToFreeSpace(s.replica.Snapshot(), p.Namespace))
-	}
 	s.recordRefusal(p, err)
-	return missing, err
+	return missing, s.withAdvice(ctx, err, p.Namespace)
 }
 
 // leaseUpload is like leaseBlobs, but keeps the namespace within its share.
@@ -91,27 +86,6 @@ func (s *Service) leaseUpload(ctx context.Context, set rpc.BlobSet) ([]api.BlobU
 		err = s.blobs.CheckShare(set.Namespace, missing)
 	}
 	return missing, err
-}
-
-// howToFreeSpace returns a hint that lists the namespace's largest unused images.
-func howToFreeSpace(snapshot *fsm.Snapshot, namespace string) string {
-	users := snapshot.ImageUsers()
-	unused := slices.DeleteFunc(slices.Collect(snapshot.Images()), func(i *api.Image) bool {
-		return i.Namespace != namespace || len(users[fsm.KeyOf(i)]) > 0
-	})
-	if len(unused) == 0 {
-		return "Purge old jobs and delete their images, or give the servers more space (image_store_size)"
-	}
-	slices.SortStableFunc(unused, func(a, b *api.Image) int { return cmp.Compare(b.Size(), a.Size()) })
-	var names []string
-	for _, i := range unused {
-		name := api.ShortDigest(i.Digest())
-		if len(i.Tags) == 1 {
-			name = i.Tags[0]
-		}
-		names = append(names, fmt.Sprintf("%s (%s)", name, api.FormatBytes(i.Size())))
-	}
-	return "Delete unused images with 'cube image delete': " + brief.List(names, 3)
 }
 
 // UploadBlob implements api.Images.
@@ -130,7 +104,7 @@ func (s *Service) UploadBlob(ctx context.Context, namespace string, at api.BlobU
 	defer end()
 	at.Offset, err = s.blobs.Upload(namespace, at, chunk)
 	if err != nil {
-		return nil, err
+		return nil, s.withAdvice(ctx, err, namespace)
 	}
 	return &at, nil
 }

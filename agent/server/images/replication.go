@@ -90,11 +90,11 @@ func (s *Service) ReplicateBlobs(ctx context.Context, set rpc.BlobSet) error {
 	}
 	missing, err := s.leaseBlobs(ctx, set)
 	if err != nil {
-		return err
+		return s.withAdvice(ctx, err, set.Namespace)
 	}
 	for _, b := range missing {
 		if err := s.ensureBlob(ctx, set.Namespace, b.Blob); err != nil {
-			return err
+			return s.withAdvice(ctx, err, set.Namespace)
 		}
 	}
 	return nil

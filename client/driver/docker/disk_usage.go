@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/docker/docker/api/types"
 	"github.com/docker/docker/api/types/container"
 
 	"cube/client/driver"
@@ -64,6 +65,32 @@ func (d *Driver) DiskUse(ctx context.Context) ([]driver.DiskUse, error) {
 		}
 	}
 	return uses, nil
+}
+
+// BuildCacheSize implements driver.DiskUser. It counts what 'docker builder prune' deletes.
+func (d *Driver) BuildCacheSize(ctx context.Context) (size int64, err error) {
+	if err := d.negotiate(ctx); err != nil {
+		return 0, err
+	}
+	ctx, cancel := d.withTimeout(ctx)
+	defer cancel()
+	// Engines before version 23 measure everything that they have, and refuse a second request in the meantime.
+	unlock, err := d.usages.Lock(ctx, driver.Key{})
+	if err != nil {
+		return 0, err
+	}
+	defer unlock()
+	only := types.DiskUsageOptions{Types: []types.DiskUsageObject{types.BuildCacheObject}}
+	usage, err := d.engine().DiskUsage(ctx, only)
+	if err != nil {
+		return 0, fmt.Errorf("failed to measure Docker's build cache: %s", d.errorText(err))
+	}
+	for _, record := range usage.BuildCache {
+		if !record.InUse && !record.Shared { // A shared record is also a layer of an image.
+			size += record.Size
+		}
+	}
+	return size, nil
 }
 
 // ImageDiskUsage implements driver.ImageStore.

@@ -59,6 +59,7 @@ type Driver struct {
 	loads   driver.Locks       // by image name
 	fills   driver.Locks       // by volume path
 	renames driver.Locks       // by container ID; see rename
+	usages  driver.Locks       // has one key; see BuildCacheSize
 	pulls   singleflight.Group // see pullAhead
 	execs   launches
 	links   imageLinks

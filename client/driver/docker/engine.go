@@ -29,6 +29,7 @@ type engine interface {
 	Ping(ctx context.Context) (types.Ping, error)
 	Info(ctx context.Context) (system.Info, error)
 	ServerVersion(ctx context.Context) (types.Version, error)
+	DiskUsage(ctx context.Context, options types.DiskUsageOptions) (types.DiskUsage, error)
 	NegotiateAPIVersionPing(types.Ping)
 	ClientVersion() string
 	DaemonHost() string

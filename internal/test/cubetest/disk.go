@@ -20,6 +20,8 @@ type Disk struct {
 	// StartNeeds is how much of the disk a start takes for a moment, in percent. If it is negative, starts succeed on a
 	// full disk, as they do in the blocks that are reserved for root.
 	StartNeeds atomic.Int64
+	// BuildCache is how many of the used bytes the engine reports as its build cache.
+	BuildCache atomic.Int64
 }
 
 // Fill sets how much of the disk is used, in percent.
@@ -45,3 +47,5 @@ func (d onDisk) Start(ctx context.Context, c *driver.Config, p driver.Progress) 
 func (onDisk) DataDirs(context.Context) ([]string, error) { return []string{"/"}, nil }
 
 func (onDisk) DiskUse(context.Context) ([]driver.DiskUse, error) { return nil, nil }
+
+func (d onDisk) BuildCacheSize(context.Context) (int64, error) { return d.disk.BuildCache.Load(), nil }

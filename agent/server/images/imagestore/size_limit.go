@@ -21,6 +21,15 @@ const (
 	minCharge = 64 << 10
 )
 
+// DiskError is a refusal that is due to the disk, and not to the store's size limit. It has CodeTooLarge.
+type DiskError struct {
+	Missing int64 // about how many more bytes must be free
+	err     error
+}
+
+func (e *DiskError) Error() string { return e.err.Error() }
+func (e *DiskError) Unwrap() error { return e.err }
+
 func charge(size int64) int64 { return max(size, minCharge) }
 
 // checkSpace returns an error if there is not enough space for the given number of bytes. The caller must hold s.mu.
@@ -28,18 +37,22 @@ func (s *Store) checkSpace(needed int64) error {
 	if needed == 0 {
 		return nil
 	}
+	// The disk comes first, because a higher limit doesn't help while it is full.
+	_, free, err := s.disk()
+	if err != nil {
+		return err
+	}
+	free = max(free-s.unwritten, 0) // Subtract space that is reserved but not yet written.
+	if missing := needed + diskReserve - free; missing > 0 {
+		return &DiskError{missing, api.Errorf(api.CodeTooLarge,
+			"the image store's disk is almost full: %s free, %s required",
+			api.FormatBytes(free), api.FormatBytes(needed+diskReserve))}
+	}
 	if s.used+needed > s.limit {
 		return api.Errorf(api.CodeTooLarge, "the image store is full: %s of %s are in use, and %s more are needed",
 			api.FormatBytes(s.used), api.FormatBytes(s.limit), api.FormatBytes(needed))
 	}
-	_, free, err := s.disk()
-	free = max(free-s.unwritten, 0) // Subtract space that is reserved but not yet written.
-	if err == nil && needed > free-diskReserve {
-		return api.Errorf(api.CodeTooLarge,
-			"the image store's disk is almost full: %s free, %s required",
-			api.FormatBytes(free), api.FormatBytes(needed+diskReserve))
-	}
-	return err
+	return nil
 }
 
 // CheckShare returns a CodeTooLarge error if Upload would refuse one of the blobs that Lease has found to be missing.
@@ -66,7 +79,11 @@ func (s *Store) checkShare(namespace string, needed int64) error {
 	if needed == 0 || fits(own, s.used, needed) {
 		return nil
 	}
-	return api.Errorf(api.CodeTooLarge, "the image store is full for namespace %s: it uses %s and needs %s more, which leaves too little for other namespaces", namespace, api.FormatBytes(own), api.FormatBytes(needed))
+	err = api.Errorf(api.CodeTooLarge, "the image store is full for namespace %s: it uses %s and needs %s more, which leaves too little for other namespaces", namespace, api.FormatBytes(own), api.FormatBytes(needed))
+	if capacity < s.limit {
+		return &DiskError{needed, err}
+	}
+	return err
 }
 
 // FitsAfter reports whether the push could be copied from another server after the eviction.

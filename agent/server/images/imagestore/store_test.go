@@ -294,3 +294,17 @@ func TestNamespaceCannotReserveTheWholeStore(t *testing.T) {
 		t.Errorf("blog has reserved %d sixteenths, and shop got %v", n, err)
 	}
 }
+
+func TestRefusalSaysIfTheDiskIsTheLimit(t *testing.T) {
+	r := newRig(t, t.TempDir())
+	total, _, err := r.disk()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for size, want := range map[int64]bool{2 << 20: false, 2 * total: true} {
+		_, err := r.Lease(setOf(api.Blob{Digest: ociarchive.BlobOf(nil).Digest, Size: size}))
+		if _, onDisk := errors.AsType[*DiskError](err); onDisk != want || api.CodeOf(err) != api.CodeTooLarge {
+			t.Errorf("%d bytes: got %#v", size, err)
+		}
+	}
+}
