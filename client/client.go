@@ -24,6 +24,7 @@ import (
 	"cube/client/runner"
 	"cube/client/state"
 	"cube/internal/lib/diskspace"
+	"cube/internal/lib/restic"
 	"cube/internal/protocol/rpc"
 )
 
@@ -67,6 +68,9 @@ func New(cfg Config) (*Client, error) {
 	if cfg.SpaceOf == nil {
 		cfg.SpaceOf = diskspace.Of
 	}
+	if cfg.ResticVersion == nil {
+		cfg.ResticVersion = restic.Version
+	}
 	if cfg.Logger == nil {
 		cfg.Logger = hclog.NewNullLogger()
 	}
@@ -85,7 +89,7 @@ func New(cfg Config) (*Client, error) {
 	c.node = fingerprint.New(fingerprint.Config{
 		Drivers: c.drivers, Log: c.log, Saver: c.save, Machine: cfg.Machine, DataDir: cfg.DataDir,
 		Devices: cfg.Devices, Volumes: cfg.Volumes, Restic: cfg.Restic, Interval: cfg.Tuning.Fingerprint,
-		Shared:   cfg.Shared,
+		Shared: cfg.Shared, ResticVersion: cfg.ResticVersion,
 		Settings: fingerprint.Settings{Meta: cfg.Meta, Reserved: cfg.Reserved, Access: cfg.Access},
 		Complete: c.completeNode, Changed: c.nodeChanged,
 	})

@@ -116,8 +116,10 @@ type Config struct {
 	Machine fingerprint.Machine
 	// SpaceOf measures a file system. The default is diskspace.Of.
 	SpaceOf func(path string) (diskspace.Space, error)
-	Tuning  Tuning
-	Logger  hclog.Logger
+	// ResticVersion runs 'restic version'. The default is restic.Version.
+	ResticVersion func(program string) (string, error)
+	Tuning        Tuning
+	Logger        hclog.Logger
 }
 
 // Finders holds optional detectors for devices and volumes. The client calls them at startup and then once per

@@ -36,6 +36,9 @@ func NodeProblems(n *api.Node, disconnected bool) []string {
 		}
 		out = append(out, "driver "+name+": "+d.Reason)
 	}
+	for _, p := range UnsupportedSetupProblems(n) {
+		out = append(out, p.Line())
+	}
 	if n.AgentName != "" {
 		out = append(out, fmt.Sprintf("its agent uses the name %s. Restart the agent with -name %s, or use 'cube node rename' if you made this change", n.AgentName, n.Name))
 	}

@@ -35,6 +35,8 @@ type Config struct {
 	Settings Settings      // as of the start
 	Interval time.Duration // how often healthy drivers are checked
 
+	// ResticVersion is restic.Version, except in tests.
+	ResticVersion func(program string) (string, error)
 	// Complete adds what others know to a new description, such as the node's name.
 	Complete func(*api.Node)
 	// Changed is called when a description has replaced another. It must not block.
@@ -234,8 +236,11 @@ func (n *Node) Update() {
 	if volumes.problem != "" {
 		attributes["volume.trouble"] = volumes.problem
 	}
-	if volumes.restic != "" {
-		attributes[api.AttrRestic] = volumes.restic
+	if volumes.restic.path != "" {
+		attributes[api.AttrRestic] = volumes.restic.path
+	}
+	if volumes.restic.outdated != "" {
+		attributes[api.AttributeOldRestic] = volumes.restic.outdated
 	}
 	if len(volumes.missing) > 0 {
 		attributes[api.AttributeMissingVolumes] = strings.Join(volumes.missing, " ")

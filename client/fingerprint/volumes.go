@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/restic"
 	"cube/internal/lib/signal"
 )
 
@@ -18,7 +17,7 @@ type foundVolumes struct {
 	list    []api.NodeVolume
 	shared  []api.SharedDirectory
 	trash   []api.TrashedCopy
-	restic  string   // the path of the program, if it is installed
+	restic  foundRestic
 	missing []string // configured volumes that are unavailable
 	problem string   // which volumes are unavailable, and why
 }
@@ -40,7 +39,7 @@ func (n *Node) FingerprintVolumes() {
 	if err := errors.Join(unusable, unmounted); err != nil {
 		found.problem = strings.ReplaceAll(err.Error(), "\n", "; ")
 	}
-	found.restic, _ = restic.Find(n.cfg.Restic)
+	found.restic = n.findRestic(n.volumes.restic) // Only this function writes n.volumes.
 	found.trash = n.cfg.Volumes.Trash()
 	n.volumeSizes.Fill(found.list)
 	found.missing = n.cfg.Volumes.Missing(found.list)

@@ -18,6 +18,7 @@ import (
 // output of failing instances.
 func (m *runMonitor) troubleshoot(ctx context.Context) {
 	var failing []*api.Allocation
+	var unstarted []*api.Allocation // These are failing too, but have no output.
 	noNodes, retrying := false, false
 	for _, job := range cli.SortedKeys(m.jobs) {
 		c := m.jobs[job]
@@ -26,6 +27,11 @@ func (m *runMonitor) troubleshoot(ctx context.Context) {
 		if c.status != nil && !c.overtaken() {
 			instances := api.OnePerSlot(c.status.Allocations, c.version)
 			failing = append(failing, show.FailingInstances(instances, m.Now())...)
+			for _, a := range instances {
+				if a.Failing(m.Now()) && !slices.Contains(failing, a) {
+					unstarted = append(unstarted, a)
+				}
+			}
 			failing = append(failing, c.abandoned()...)
 			failing = append(failing, show.FailedReleases(c.status, c.version)...)
 			m.Print(indented(m.refusalLines(ctx, job)))
@@ -36,6 +42,7 @@ func (m *runMonitor) troubleshoot(ctx context.Context) {
 	} else {
 		m.Print(indented(m.driverProblems(ctx)))
 	}
+	m.Print(indented(m.usernsRemapLines(ctx, slices.Concat(failing, unstarted))))
 	if retrying {
 		m.Print("    Cube will keep trying to start the missing instances\n")
 	}
@@ -235,4 +242,26 @@ func (m *runMonitor) driverProblems(ctx context.Context) []string {
 		}
 	}
 	return out
+}
+
+// usernsRemapLines names the nodes of failing instances on which Docker remaps users. A program that can't open its
+// files there just exits, so the node can't tell that the setting is the cause.
+func (m *runMonitor) usernsRemapLines(ctx context.Context, failing []*api.Allocation) (lines []string) {
+	if len(failing) == 0 {
+		return nil
+	}
+	nodes, _, err := m.cluster.ListNodes(ctx, api.Query{})
+	if err != nil {
+		return nil // These details are optional, and the failure has already been printed.
+	}
+	for _, n := range nodes {
+		failsHere := slices.ContainsFunc(failing, func(a *api.Allocation) bool { return a.NodeID == n.ID })
+		if failsHere && n.RemapsUsers() {
+			lines = append(lines, cli.Printable("On "+n.Name+", "+wording.UsernsRemap))
+		}
+	}
+	if len(lines) > 0 {
+		lines = append(lines, wording.UsernsRemapAdvice)
+	}
+	return lines
 }

@@ -79,3 +79,27 @@ func TestOtherRestartsAreNotBlamedOnSecret(t *testing.T) {
 		}
 	})
 }
+
+// fixedNodes is a cluster that only knows its nodes.
+type fixedNodes struct {
+	api.Cluster
+	nodes []*api.NodeView
+}
+
+func (c *fixedNodes) ListNodes(context.Context, api.Query) ([]*api.NodeView, api.ReadMeta, error) {
+	return c.nodes, api.ReadMeta{}, nil
+}
+
+func TestFailureNamesUsernsRemap(t *testing.T) {
+	remaps := map[string]api.DriverInfo{"docker": {Attributes: map[string]string{api.AttributeUsernsRemap: "true"}}}
+	c := &fixedNodes{nodes: []*api.NodeView{
+		{Node: api.Node{ID: "1", Name: "n1", Drivers: remaps}}, {Node: api.Node{ID: "2", Name: "n2"}},
+	}}
+	m := newRunMonitor(pipedSession(io.Discard), c, &RunFlags{})
+	for node, want := range map[string]bool{"1": true, "2": false} {
+		got := strings.Join(m.usernsRemapLines(t.Context(), []*api.Allocation{{NodeID: node}}), "\n")
+		if strings.Contains(got, "On n1, Docker runs with userns-remap") != want {
+			t.Errorf("after a failure on node %s: got %q", node, got)
+		}
+	}
+}

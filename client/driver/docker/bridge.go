@@ -301,7 +301,7 @@ func (d *Driver) isLocal(ctx context.Context) (bool, error) {
 	if problem != "" {
 		d.names.server.SetNamesProblem(problem + driver.Unprotected)
 	}
-	d.names.noMount.Store(slices.Contains(info.SecurityOptions, "name=userns"))
+	d.names.noMount.Store(hasUsernsRemap(info))
 	d.names.local.Store(new(problem == ""))
 	return problem == "", nil
 }

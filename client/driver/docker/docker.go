@@ -174,6 +174,9 @@ func (d *Driver) Fingerprint(ctx context.Context) api.DriverInfo {
 		"storage":        info.Driver,
 	}}
 	found.Attributes[api.AttributeRuntimes] = strings.Join(slices.Sorted(maps.Keys(info.Runtimes)), ",")
+	if hasUsernsRemap(info) {
+		found.Attributes[api.AttributeUsernsRemap] = "true"
+	}
 	if d.names.server != nil {
 		local, err := d.isLocal(ctx)
 		remote := err == nil && !local

@@ -58,7 +58,7 @@ func (d *Driver) Start(
 		if r.err == nil {
 			return driver.Handle{Key: c.Key, Data: r.id}, r.at, nil
 		}
-		err = r.err
+		err = d.blameUsernsRemap(ctx, r.err)
 	case <-ctx.Done():
 	}
 	if ctx.Err() != nil { // Report the cancellation, since it is the likely cause of any other error.

@@ -46,6 +46,19 @@ func Find(twin Twin) (string, error) {
 	return program, nil
 }
 
+// versionTimeout is generous, because a slow disk has to read the program first.
+const versionTimeout = 10 * time.Second
+
+// Version returns the output of 'restic version'. program is the result of Find.
+func Version(program string) (string, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), versionTimeout)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, program, "version")
+	cmd.WaitDelay = time.Second
+	output, err := cmd.Output()
+	return string(output), err
+}
+
 // Init creates the repository unless it exists.
 func (r Repository) Init(ctx context.Context) error {
 	return r.open(ctx, nil, func(ctx context.Context, s *session) error {

@@ -18,6 +18,7 @@ import (
 	"syscall"
 
 	"cube/api/brief"
+	"cube/api/wording"
 	"cube/internal/lib/priority"
 	"cube/internal/model"
 )
@@ -152,7 +153,7 @@ func (s *session) explain(line string) error {
 	case showsDamage(line):
 		return fmt.Errorf("%w: %s", ErrDamaged, text)
 	case strings.Contains(line, "unsupported repository version"):
-		return errors.New("restic is too old: install version 0.14 or later")
+		return fmt.Errorf("restic is too old for this repository. %s", wording.OldResticAdvice)
 	}
 	return errors.New("restic failed: " + text)
 }

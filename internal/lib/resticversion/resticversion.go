@@ -3,37 +3,39 @@
 package resticversion
 
 import (
-	"errors"
 	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
+
+	"cube/api"
+	"cube/api/wording"
 )
 
-// Min is the oldest version that Cube works with. From this version on, restic creates repositories in format 2, which
-// older ones can't open. All machines of a cluster share those repositories.
-const Min = "0.14.0"
-
-// Advice says how to replace a restic that is too old. It is a sentence without its period.
-const Advice = "Download a newer one from https://github.com/restic/restic/releases, and install it as /usr/local/bin/restic"
-
-// ErrTooOld is wrapped by the error of Check for a version before Min.
-var ErrTooOld = errors.New("too old")
+// Min is the oldest version that Cube works with.
+const Min = api.MinResticVersion
 
 var versionLine = regexp.MustCompile(`(?m)^restic v?(\d+)\.(\d+)\.(\d+)`)
 
 // Check takes the output of 'restic version'. It returns an error with the way on if the version is older than Min, or
 // if the output has none.
 func Check(output string) error {
-	found := parse(output)
-	if found == nil {
+	if parse(output) == nil {
 		return fmt.Errorf("'restic version' printed no version: %.80q. Install restic %s or later", output, Min)
 	}
-	if slices.Compare(found, parse("restic "+Min)) < 0 {
-		return fmt.Errorf("restic %d.%d.%d is %w: backups need %s or later. %s", found[0], found[1], found[2],
-			ErrTooOld, Min, Advice)
+	if version := Outdated(output); version != "" {
+		return fmt.Errorf("%s. %s", wording.OldRestic(version), wording.OldResticAdvice)
 	}
 	return nil
+}
+
+// Outdated returns the version in the output of 'restic version' if it is older than Min, and "" otherwise.
+func Outdated(output string) string {
+	found := parse(output)
+	if found == nil || slices.Compare(found, parse("restic "+Min)) >= 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d.%d.%d", found[0], found[1], found[2])
 }
 
 // parse returns the three numbers of the version, or nil.

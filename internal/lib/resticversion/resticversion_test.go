@@ -1,7 +1,6 @@
 package resticversion
 
 import (
-	"errors"
 	"strings"
 	"testing"
 )
@@ -28,7 +27,7 @@ func TestCheck(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", output, err, want)
 		}
-		if errors.Is(err, ErrTooOld) == (want == "printed no version") {
+		if (Outdated(output) == "") != (want == "printed no version") {
 			t.Errorf("%q: only a known version can be too old, but got %v", output, err)
 		}
 	}

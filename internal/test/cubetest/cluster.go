@@ -156,6 +156,7 @@ func (a *Agent) enableClient() {
 		Customize: func(cfg *client.Config) {
 			cfg.BootID = fmt.Sprint(a.boots)
 			cfg.SpaceOf = a.Disk.space
+			cfg.ResticVersion = func(string) (string, error) { return "restic " + api.MinResticVersion, nil }
 		}}
 }
 

@@ -69,8 +69,11 @@ func checkNodeHealth(f *Facts, found *findings) {
 			n.Drivers = maps.Clone(n.Drivers)
 			delete(n.Drivers, api.DefaultDriver) // The node is meant to run without Docker.
 		}
+		inStatus := wording.UnsupportedSetupProblems(&n) // statusProblems reports these.
 		for _, problem := range wording.NodeProblems(&n, false) {
-			found.add(unhealthy, m.Name, "%s", problem)
+			if !slices.ContainsFunc(inStatus, func(p api.Problem) bool { return p.Line() == problem }) {
+				found.add(unhealthy, m.Name, "%s", problem)
+			}
 		}
 	}
 }

@@ -184,6 +184,7 @@ func nodeProblems(s *fsm.Snapshot, connected func(node string) bool, now time.Ti
 			found = append(found, wording.RebootProblem(n))
 		}
 		found = append(found, wording.NodeDiskProblems(n)...) // A disk doesn't get better when its node goes down.
+		found = append(found, wording.UnsupportedSetupProblems(n)...)
 	}
 	slices.SortStableFunc(found, func(a, b api.Problem) int { return cmp.Compare(a.Name, b.Name) })
 	return found
