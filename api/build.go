@@ -12,7 +12,7 @@ type Build struct {
 	Context    string            // a directory, relative to the task file
 	Dockerfile string            // relative to Context
 	Target     string            `json:",omitempty"`
-	Platform   string            `json:",omitempty"` // such as linux/amd64; defaults to the local engine's platform
+	Platform   string            `json:",omitempty"` // such as linux/amd64; defaults to one that the nodes can run
 	Args       map[string]string `json:",omitempty"`
 	Secrets    []BuildSecret     `json:",omitempty"`
 	SSH        bool              `json:",omitempty"` // the build may use the user's SSH agent

@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 
 	"cube/api"
 	"cube/api/brief"
@@ -33,7 +34,9 @@ type builtImages []builtImage
 // buildImages runs the project's build blocks with the local Docker engine and records the results in its submission.
 // The result has the layers that are missing from the cluster pushTo, which is nil if nothing will be pushed. The
 // caller must close the result, even if there is an error. Local artifacts become images too, but need no Docker.
-func (p *Project) buildImages(ctx context.Context, pushTo api.Cluster) (images builtImages, err error) {
+// A block without a platform is built for one that the nodes can run.
+func (p *Project) buildImages(ctx context.Context, nodes api.Nodes,
+	pushTo api.Cluster) (images builtImages, err error) {
 	s, sub, files := p.s, &p.Submission, &p.inputs.Files
 	if !slices.ContainsFunc(sub.TaskFiles(), mayNeedImages) {
 		return nil, nil // Skip parsing, which is slow for large files.
@@ -59,10 +62,14 @@ func (p *Project) buildImages(ctx context.Context, pushTo api.Cluster) (images b
 		return images, nil
 	}
 	var done finishedBuilds
+	platform := sync.OnceValue(func() string { return defaultPlatform(ctx, s, nodes) })
 	for _, j := range file.Jobs {
 		for _, b := range j.Builds() {
 			i := builtImage{namespace: j.RootNamespace(), task: b.Task}
 			b.Pull = b.Pull || sub.Pull == api.PullAll
+			if b.Platform == "" {
+				b.Platform = platform()
+			}
 			tag, err := done.buildOnce(ctx, s, files, j, b)
 			if err == nil {
 				err = i.export(ctx, s, tag, pushTo, images)
@@ -174,7 +181,8 @@ func buildImage(ctx context.Context, s *cli.Session, files *Files, j *api.Job, b
 	}
 	s.LogStep(true, "Building %q", cli.TaskPath(j.Name, b.Task))
 	if err := cmd.Run(); err != nil {
-		return "", fmt.Errorf("'docker build' failed (%w): see its output above. Nothing was submitted", err)
+		return "", fmt.Errorf("'docker build' failed (%w): see its output above. Nothing was submitted%s", err,
+			emulationAdvice(b.Platform))
 	}
 	return tag, nil
 }
@@ -205,9 +213,8 @@ func (i *builtImage) export(ctx context.Context, s *cli.Session, tag string, pus
 // checkPlatform catches a build that has ignored its platform. Docker does that if a local base image only exists for
 // another architecture.
 func checkPlatform(j *api.Job, b api.Build, built string) error {
-	wanted, _, _ := strings.Cut(strings.TrimPrefix(b.Platform, "linux/"), "/")
-	aliases := map[string]string{"x86_64": "amd64", "aarch64": "arm64", "armhf": "arm", "armel": "arm", "i386": "386"}
-	if wanted == "" || built == wanted || built == aliases[wanted] {
+	wanted := architectureOf(b.Platform)
+	if wanted == "" || built == wanted {
 		return nil
 	}
 	return buildError(j, b, "platform",
@@ -289,7 +296,7 @@ func (images builtImages) close() {
 
 // buildAndPush runs the project's build blocks, uploads the images and records them in its submission.
 func (p *Project) buildAndPush(ctx context.Context, cluster api.Cluster) error {
-	images, err := p.buildImages(ctx, cluster)
+	images, err := p.buildImages(ctx, cluster, cluster)
 	defer images.close()
 	if err != nil {
 		return err

@@ -64,7 +64,7 @@ func (p *Project) Plan(ctx context.Context, cluster api.Cluster) (*api.Forecast,
 	}
 	p.Submission.Commit = currentCommit(ctx, p.s, p.Submission.FileName)
 	p.Submission.Pull = p.pull
-	images, err := p.buildImages(ctx, nil)
+	images, err := p.buildImages(ctx, cluster, nil)
 	images.close()
 	if err != nil {
 		return nil, err

@@ -86,7 +86,7 @@ func (s *service) writeBuild(task *node) {
 		s.set(block, "dockerfile", quote(filepath.ToSlash(b.Dockerfile)), "build.dockerfile")
 	}
 	s.set(block, "target", quote(b.Target), "build.target")
-	// If there are several platforms, set none. Cube then builds for the local one, as Compose does.
+	// If there are several platforms, set none. Cube then builds for one that the nodes can run.
 	if len(b.Platforms) == 1 {
 		s.set(block, "platform", quote(b.Platforms[0]), "build.platforms")
 	}
