@@ -10,6 +10,9 @@ import (
 
 const maxHostName = 253 // RFC 1035, section 2.3.4
 
+// PublicIPHost is the host of a route that needs no domain. Edges serve it for plain HTTP requests to an IP address.
+const PublicIPHost = "public-ip"
+
 // CanonicalHost converts a host name to lower case and removes its trailing dot.
 func CanonicalHost(host string) string {
 	if !strings.HasSuffix(host, "..") {
@@ -48,6 +51,8 @@ func checkHost(host string) error {
 		return errors.New("internationalized names must use Punycode (xn--...)")
 	case strings.HasSuffix("."+name, "."+Zone):
 		return fmt.Errorf("%s is reserved for task names", Zone)
+	case strings.HasSuffix(host, "."+PublicIPHost):
+		return fmt.Errorf("%[1]s stands for an IP address, which has no subdomains: use %[1]s alone, or a name such as staging.example.com", PublicIPHost)
 	}
 	for _, label := range labels {
 		if err := CheckName(label); err != nil {

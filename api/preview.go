@@ -85,6 +85,9 @@ func (q Quota) checkPreviews() error {
 	if q.PreviewDomain == "" {
 		return nil
 	}
+	if q.PreviewDomain == PublicIPHost {
+		return Errorf(CodeInvalid, "invalid preview domain %q: previews need host names, so use a domain", PublicIPHost)
+	}
 	if IsWildcardHost(q.PreviewDomain) {
 		return Errorf(CodeInvalid, "invalid preview domain %.80q: leave out the star and its dot", q.PreviewDomain)
 	}

@@ -10,7 +10,7 @@ import (
 
 // Route makes a task reachable over HTTP from outside the cluster.
 type Route struct {
-	Host string // required; in lower case; "*.example.com" matches one additional label
+	Host string // required; in lower case; "*.example.com" matches one additional label; see also PublicIPHost
 	Path string `json:",omitempty"` // path prefix such as "/shop", matched by segment; "" matches all
 	Port string `json:",omitempty"` // port label; "" only for redirects
 
@@ -61,6 +61,9 @@ func NewRoute(pattern string) Route {
 
 // Pattern returns the route's label in the task file, such as "example.com/shop".
 func (r *Route) Pattern() string { return r.Host + r.Path }
+
+// UsesTLS reports whether the route is meant to have a certificate.
+func (r *Route) UsesTLS() bool { return r.TLS != RouteTLSOff && r.Host != PublicIPHost }
 
 // Block returns the header of the route's block, for use in FieldError.Path.
 func (r *Route) Block() string { return fmt.Sprintf("route %.512q", r.Pattern()) }

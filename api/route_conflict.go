@@ -65,14 +65,14 @@ func (c RouteClaim) ConflictWithStatic(held RouteClaim) *RouteError {
 
 // ConflictWithStopped returns the error for a host that a stopped job of another namespace has.
 func (c RouteClaim) ConflictWithStopped(held RouteClaim) *RouteError {
-	err := c.Errorf("%s belongs to the stopped job %q of another namespace: choose another host, purge that job, or run it without the route", held.Host, held.Job)
+	err := c.Errorf("%s belongs to the stopped job %q of another namespace: %s, purge that job, or run it without the route", held.Host, held.Job, c.otherHost())
 	err.Owner = held.Job
 	return err
 }
 
 // ConflictWithRollback returns the error for a host that a job of another namespace may still go back to.
 func (c RouteClaim) ConflictWithRollback(held RouteClaim) *RouteError {
-	err := c.Errorf("%s belongs to job %q of another namespace until a deployment without the route has succeeded: wait for that, or choose another host", held.Host, held.Job)
+	err := c.Errorf("%s belongs to job %q of another namespace until a deployment without the route has succeeded: wait for that, or %s", held.Host, held.Job, c.otherHost())
 	err.Owner = held.Job
 	return err
 }
@@ -82,6 +82,14 @@ func (c RouteClaim) ConflictWithAssigned(host string, namespace Root) *RouteErro
 	err := c.Errorf("%s is reserved for namespace %s: choose another host, or ask an admin to change that namespace's -hosts or -preview-domain", host, namespace)
 	err.Owner = namespace.Qualify("*")
 	return err
+}
+
+// otherHost returns the advice for two routes that want the claim's host.
+func (c RouteClaim) otherHost() string {
+	if c.Host == PublicIPHost {
+		return "give one of the two a host name"
+	}
+	return "choose another host"
 }
 
 // Errorf returns a *RouteError that rejects the claim.
@@ -105,7 +113,7 @@ func (e *RouteError) WithoutOwner() *RouteError {
 	if e.Claim.Host == "" {
 		return e.Claim.Errorf("port %s is already used by another namespace: choose another port", e.Claim.Name)
 	}
-	return e.Claim.Errorf("host %s is already used by another namespace: choose another host", e.Claim.Host)
+	return e.Claim.Errorf("host %s is already used by another namespace: %s", e.Claim.Host, e.Claim.otherHost())
 }
 
 // ConflictWith returns an error describing the conflict between c and an existing claim. See RouteClaimSet.
@@ -119,9 +127,9 @@ func (c RouteClaim) ConflictWith(held RouteClaim) (err *RouteError) {
 		err = c.Errorf("port %s is already exposed by %s: remove that expose block, or choose another port",
 			c.Name, owner)
 	case c.Name == held.Name:
-		err = c.Errorf("%s is already routed to %s: remove that route, or choose another host", c.Name, owner)
+		err = c.Errorf("%s is already routed to %s: remove that route, or %s", c.Name, owner, c.otherHost())
 	case NamespaceOf(c.Job) != NamespaceOf(held.Job):
-		err = c.Errorf("%s already uses %s, and namespaces cannot share a host: choose another host", owner, held.Host)
+		err = c.Errorf("%s already uses %s, and namespaces cannot share a host: %s", owner, held.Host, c.otherHost())
 	default:
 		err = c.Errorf("all routes for %s must have the same tls setting, but %s of %s has tls = %q", c.Host,
 			held.Block, owner, cmp.Or(held.TLS, routeTLSAuto))

@@ -31,7 +31,7 @@ type RouteView struct {
 	EdgeStarting bool   `json:",omitempty"`
 	Problem      string `json:",omitempty"` // what the route is waiting for
 
-	Certificate *CertificateStatus `json:",omitempty"` // nil for exposed ports or if TLS is off
+	Certificate *CertificateStatus `json:",omitempty"` // nil for exposed ports, and unless Route.UsesTLS
 	Maintenance *Maintenance       `json:",omitempty"`
 	Failure     *RouteFailure      `json:",omitempty"` // Problem describes it
 	Stopped     bool               `json:",omitempty"` // the job is stopped, and any other job can take the route

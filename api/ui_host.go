@@ -16,6 +16,9 @@ func (u *UIHost) Complete() (err error) {
 	if err := checkHost(u.Host); err != nil {
 		return Errorf(CodeInvalid, "invalid host %.80q: %w", u.Host, err)
 	}
+	if u.Host == PublicIPHost {
+		return Errorf(CodeInvalid, "invalid host %q: the web UI needs HTTPS, so use a host name", u.Host)
+	}
 	if IsWildcardHost(u.Host) {
 		return Errorf(CodeInvalid, "invalid host %.80q: the web UI can't use a wildcard", u.Host)
 	}

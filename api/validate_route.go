@@ -1,6 +1,7 @@
 package api
 
 import (
+	"net/netip"
 	"net/url"
 	"path"
 	"slices"
@@ -43,6 +44,9 @@ func (t *Task) validateRoute(r *Route) error {
 	if err := r.validateAccess(); err != nil {
 		return err
 	}
+	if err := r.validatePublicIP(); err != nil {
+		return err
+	}
 	if err := r.validateDestination(t); err != nil {
 		return err
 	}
@@ -56,11 +60,16 @@ func (t *Task) validateRoute(r *Route) error {
 }
 
 func (r *Route) validatePattern() error {
+	if _, err := netip.ParseAddr(strings.Trim(r.Host, "[]")); err == nil {
+		return errorAt("", "invalid host in %.80q: use a host name, not an IP address. To serve the edges' addresses, use %q", r.Pattern(), PublicIPHost)
+	}
 	if err := checkHost(r.Host); err != nil {
 		return errorAt("", "invalid host in %.80q: %w", r.Pattern(), err)
 	}
-	if name := strings.TrimPrefix(r.Host, "*."); !strings.Contains(name, ".") && name != "localhost" {
-		return errorAt("", "host %[1]q has no domain: use a name such as %[1]s.example.com or %[1]s.localhost", r.Host)
+	name := strings.TrimPrefix(r.Host, "*.")
+	needsDomain := name != "localhost" && name != PublicIPHost
+	if needsDomain && !strings.Contains(name, ".") {
+		return errorAt("", "host %[1]q has no domain: use a name such as %[1]s.example.com or %[1]s.localhost, or %[2]q for the edges' IP addresses", r.Host, PublicIPHost)
 	}
 	if r.Path == "" {
 		return nil
@@ -89,6 +98,22 @@ func (r *Route) validateOptions() error {
 		return errorAt("canary", "canary must be between 0%% and 100%%, got %v%%", *r.Canary)
 	case r.Strip && r.Path == "":
 		return errorAt("strip", `"strip" requires a path, such as route "%s/shop"`, r.Host)
+	}
+	return nil
+}
+
+// validatePublicIP refuses the settings that need HTTPS, which an IP address doesn't get.
+func (r *Route) validatePublicIP() error {
+	if r.Host != PublicIPHost || r.TLS == RouteTLSOff {
+		return nil
+	}
+	switch {
+	case r.TLS != "":
+		return errorAt("tls", "%s only serves plain HTTP: remove tls, or use a host name", r.Host)
+	case r.Password != "":
+		return errorAt("password", `%s has no HTTPS, so the password would be sent unencrypted: use a host name, or accept that with tls = "off"`, r.Host)
+	case r.Auth != "":
+		return errorAt("auth", `%s has no HTTPS, so visitors would sign in unencrypted: use a host name, or accept that with tls = "off"`, r.Host)
 	}
 	return nil
 }

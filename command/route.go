@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strconv"
@@ -84,12 +85,16 @@ func matchingRoutes(all []*api.RouteView, arg string) ([]*api.RouteView, error) 
 	return found, nil
 }
 
-// routeArgument returns the host and path of a pattern or a URL.
+// routeArgument returns the host and path of a pattern or a URL. An IP address stands for api.PublicIPHost.
 func routeArgument(arg string) api.Route {
 	if u, err := url.Parse(arg); err == nil && u.Host != "" {
 		arg = u.Hostname() + u.Path
 	}
-	return api.NewRoute(arg)
+	r := api.NewRoute(arg)
+	if _, err := netip.ParseAddr(r.Host); err == nil {
+		r.Host = api.PublicIPHost
+	}
+	return r
 }
 
 func printRoutes(s *cli.Session, f cli.Format, routes []*api.RouteView) {

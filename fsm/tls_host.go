@@ -27,7 +27,7 @@ func (t *tables) TLSHosts() (hosts []TLSHost) {
 	seen := map[string]bool{}
 	t.routes.Scan(func(row routeRow) bool {
 		for _, r := range row.routes {
-			if seen[r.Host] || r.TLS == api.RouteTLSOff {
+			if seen[r.Host] || !r.UsesTLS() {
 				continue
 			}
 			seen[r.Host] = true

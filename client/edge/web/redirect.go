@@ -4,13 +4,12 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
-
-	"cube/api"
 )
 
 func (x *exchange) followRoute(host string, certificates *certificateIndex) {
 	index := x.proxy.currentRoutes()
-	x.route, x.rest = index.match(host, x.in.URL.Path)
+	routeHost := x.routeHost(host)
+	x.route, x.rest = index.match(routeHost, x.in.URL.Path)
 	if x.route == nil {
 		x.respond(http.StatusNotFound)
 		return
@@ -20,7 +19,7 @@ func (x *exchange) followRoute(host string, certificates *certificateIndex) {
 	}
 	var ok bool
 	x.escapedRest, ok = escapedRest(x.in.URL, x.rest)
-	if neighbors := index.restrictedNeighbors(x.route, host); ok && len(neighbors) > 0 {
+	if neighbors := index.restrictedNeighbors(x.route, routeHost); ok && len(neighbors) > 0 {
 		ok = x.avoids(neighbors)
 		x.keepPlainHeaders()
 	}
@@ -49,7 +48,7 @@ func (x *exchange) needsHTTPS(host string, certificates *certificateIndex) bool 
 	if x.origin.https || x.proxy.config.HTTPSPort == 0 {
 		return false
 	}
-	return x.route.TLS != api.RouteTLSOff && certificates.find(host) != nil
+	return x.route.UsesTLS() && certificates.find(host) != nil
 }
 
 // serveRoute comes after the redirect to HTTPS, so that a browser doesn't send a password in the clear.

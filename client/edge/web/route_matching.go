@@ -2,11 +2,13 @@ package web
 
 import (
 	"cmp"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
 	"sync/atomic"
 
+	"cube/api"
 	"cube/client/edge/pathstats"
 	"cube/internal/model"
 )
@@ -157,6 +159,32 @@ func canonicalHost(host string) string {
 	return strings.ToLower(strings.TrimSuffix(host, "."))
 }
 
+// routeHost returns the host whose routes serve the request, or "". host is the request's canonical host.
+func (x *exchange) routeHost(host string) string {
+	switch {
+	case host == api.PublicIPHost: // As a name, it means nothing.
+		return ""
+	case !x.origin.https && isAddress(host):
+		return api.PublicIPHost
+	}
+	return host
+}
+
+// isAddress reports whether a canonical host is an IP address, written as in a URL. It refuses a zone, which can hold
+// any text.
+func isAddress(host string) bool {
+	if inner, bracketed := strings.CutPrefix(host, "["); bracketed {
+		inner, closed := strings.CutSuffix(inner, "]")
+		a, _ := netip.ParseAddr(inner)
+		return closed && a.Is6() && a.Zone() == ""
+	}
+	if strings.Trim(host, "0123456789.") != "" { // This saves most requests the allocation of an error.
+		return false
+	}
+	a, _ := netip.ParseAddr(host)
+	return a.Is4()
+}
+
 // wildcardFor returns the wildcard that matches a host, or "". It only stands for a DNS label, because an instance may
 // take "%61dmin.example.com" for a host that has a route of its own.
 func wildcardFor(host string) string {
@@ -170,7 +198,7 @@ func wildcardFor(host string) string {
 // followRename switches to the latest version of the route if it now points to another task of the same job. This
 // happens if the task is renamed while the request is in progress.
 func (x *exchange) followRename() bool {
-	latest, _ := x.proxy.currentRoutes().match(canonicalHost(x.in.Host), x.in.URL.Path)
+	latest, _ := x.proxy.currentRoutes().match(x.routeHost(canonicalHost(x.in.Host)), x.in.URL.Path)
 	if latest == nil || latest.Pattern() != x.route.Pattern() {
 		return false
 	}

@@ -61,6 +61,37 @@ func TestMatching(t *testing.T) {
 	}
 }
 
+func TestPublicIPServesAddressesOnly(t *testing.T) {
+	e := newEdge(t)
+	e.setRoutes(
+		to("web", api.Route{Host: api.PublicIPHost}),
+		to("web", api.Route{Host: api.PublicIPHost, Path: "/admin", From: []string{"192.0.2.0/24"}}),
+	)
+	e.serve(says("web"))
+	for _, c := range []struct {
+		host, path string
+		want       int
+	}{
+		{"203.0.113.7", "/", 200},
+		{"203.0.113.7:8080", "/", 200},
+		{"[2001:db8::7]", "/", 200},
+		{"[2001:db8::7]:8080", "/", 200},
+		{"203.0.113.7", "/admin", 403},
+		{"203.0.113.7", "/Admin", 400},
+		{"public-ip", "/", 404},
+		{"web.test", "/", 404},
+		{"203.0.113.7.evil.test", "/", 404},
+		{"203.0.113", "/", 404},
+		{"[fe80::1%25evil.test]", "/", 404},
+	} {
+		r := e.dial().send("GET " + c.path + " HTTP/1.1\r\nHost: " + c.host + "\r\n\r\n").reply()
+		equal(t, c.host+c.path, r.status, c.want)
+		if r.status == http.StatusOK {
+			equal(t, "the app's host", r.Get("Got-Host"), c.host)
+		}
+	}
+}
+
 func TestHeaderRules(t *testing.T) {
 	e := newEdge(t)
 	e.setRoutes(to("web", api.Route{Host: "web.test",

@@ -89,7 +89,7 @@ func servedHosts(snapshot *fsm.Snapshot) []fsm.TLSHost {
 		taken[r.Host] = true
 	}
 	for _, r := range snapshot.StoppedRoutes() {
-		if r.TLS == api.RouteTLSOff {
+		if !r.UsesTLS() {
 			continue
 		}
 		if !taken[r.Host] && !taken[api.WildcardFor(r.Host)] {

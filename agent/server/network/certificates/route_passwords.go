@@ -36,7 +36,7 @@ func routePasswords(snapshot *fsm.Snapshot, clusterKey *seal.Key) map[string]rpc
 // a certificate.
 func (a *Authority) PasswordNeedsHTTPS(r *api.Route) bool {
 	protected := r.Password != "" || r.Auth != ""
-	if !protected || r.TLS == api.RouteTLSOff {
+	if !protected || !r.UsesTLS() {
 		return false
 	}
 	return r.TLS != "" || a.ineligibleName(r.Host) == ""

@@ -120,6 +120,7 @@ func hostsOf(snapshot *fsm.Snapshot) []string {
 		}
 	}
 	delete(hosts, "")
+	delete(hosts, api.PublicIPHost)
 	return slices.Collect(maps.Keys(hosts))
 }
 

@@ -82,7 +82,7 @@ func edgeProblem(snapshot *fsm.Snapshot, route *api.Route, edges []api.EdgeView)
 	if problem := wording.EdgeProblem(edges); problem != "" {
 		return problem
 	}
-	localRoute := route != nil && strings.HasSuffix("."+route.Host, ".localhost")
+	localRoute := route != nil && (route.Host == api.PublicIPHost || strings.HasSuffix("."+route.Host, ".localhost"))
 	if localRoute || slices.ContainsFunc(edges, func(e api.EdgeView) bool { return !e.Local }) {
 		return ""
 	}

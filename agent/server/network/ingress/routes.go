@@ -94,10 +94,10 @@ func (s *Service) RouteViews(snapshot *fsm.Snapshot, j *api.Job, edges []api.Edg
 		v.Job, v.Task = j.Name, t.Name
 		v.Edges = edges
 		v.EdgeStarting = len(edges) == 0 && localEdgeCandidate(snapshot) != nil
-		if v.Route != nil && v.Route.TLS != api.RouteTLSOff {
+		if v.Route != nil && v.Route.UsesTLS() {
 			v.Certificate = s.CertificateStatus(snapshot, fsm.TLSHostOf(j.Name, v.Route), edges)
 		}
-		v.URL = urlOf(v)
+		v.URL = urlOf(snapshot, v)
 		v.Problem = cmp.Or(edgeProblem(snapshot, v.Route, edges), exposeProblem(snapshot, v))
 		if port, ok := t.Port(label); ok {
 			v.Counts = counts[t.Name]
@@ -204,7 +204,10 @@ func exposeProblem(snapshot *fsm.Snapshot, v *api.RouteView) string {
 
 // urlOf returns the value of api.RouteView.URL. Edges can listen on different ports, so urlOf uses the port of a ready
 // edge if possible.
-func urlOf(v *api.RouteView) string {
+func urlOf(snapshot *fsm.Snapshot, v *api.RouteView) string {
+	if v.Route != nil && v.Route.Host == api.PublicIPHost {
+		return publicIPURL(v.Route, edgeAddresses(snapshot, v.Edges))
+	}
 	i := slices.IndexFunc(v.Edges, func(e api.EdgeView) bool { return e.Status == api.EdgeReady })
 	if i < 0 {
 		i = slices.IndexFunc(v.Edges, func(e api.EdgeView) bool { return e.Status != api.EdgeDown })

@@ -277,7 +277,7 @@ func (s *Service) routeProblems(snapshot *fsm.Snapshot) (found []api.Problem) {
 		}
 		for _, t := range j.Tasks {
 			for _, r := range t.Routes {
-				if r.TLS == api.RouteTLSOff {
+				if !r.UsesTLS() {
 					continue
 				}
 				c := s.ingress.CertificateStatus(snapshot, fsm.TLSHostOf(j.Name, &r), edges)

@@ -56,6 +56,10 @@ func (a *adapter) chooseHosts(jobs []*api.Job) {
 			if len(hosts) > 1 {
 				a.hosts[host] = a.host(spelled.Replace(host))
 			}
+			if host == api.PublicIPHost { // It has no dot, so replaceHosts leaves it in the settings.
+				a.note("%s becomes %s", host, a.hosts[host])
+				continue
+			}
 			a.note("%s becomes %s, also in the tasks' settings", host, a.hosts[host])
 			a.warnAboutCookies(jobs[0], host)
 		}
