@@ -190,16 +190,21 @@ func (o *Converter) ConvertDockerfile(ctx context.Context, dockerfile string) er
 	if err := extendIgnoreFiles(ctx, o.Session, jobs); err != nil {
 		return err
 	}
-	o.printNextSteps(jobs, o.AllowFlags(result))
+	o.printNextSteps(jobs, result)
 	return nil
 }
 
-func (o *Converter) printNextSteps(jobs []*api.Job, arguments string) {
+func (o *Converter) printNextSteps(jobs []*api.Job, result *convert.Result) {
+	arguments := o.AllowFlags(result)
 	if o.Out != DefaultFile {
 		arguments += " " + cli.ShellQuote(o.Out)
 	}
 	step := func(what, command string) { fmt.Fprintf(o.Stdout, "%-22s cube %s\n", what, cli.Printable(command)) }
 	o.Print("\n")
+	if result.Password != "" {
+		fmt.Fprintf(o.Stdout, "%-22s openssl rand -hex 16 | tr -d '\\n' | cube secret set %s\n",
+			"First, set a password:", result.Password)
+	}
 	step("Run or update it:", "run"+arguments)
 	for _, j := range jobs {
 		if i := slices.IndexFunc(j.Tasks, func(t *api.Task) bool { return len(t.Routes) > 0 }); i >= 0 {

@@ -31,6 +31,8 @@ type Result struct {
 	Outside []string `json:"-"`
 	// Variables has values with which the task file is valid. They are made up, or come from .env.
 	Variables map[string]string `json:"-"`
+	// Password names the secret that must be set before the task file can run, if there is one.
+	Password string `json:"-"`
 }
 
 // maxRounds limits the number of validation passes in renderValid.

@@ -14,8 +14,8 @@ import (
 // assumedPort is for a program that only learns its port from PORT. It is also the most common fixed port.
 const assumedPort = 8080
 
-// Dockerfile writes a task file that builds a Dockerfile and serves the result. inspect returns what is known about the
-// base image.
+// Dockerfile writes a task file that builds a Dockerfile and serves the result, with PostgreSQL if the project uses
+// it. inspect returns what is known about the base image.
 func Dockerfile(src []byte, o Options, inspect func(image string) Image) (*Result, error) {
 	d := readDockerfile(string(src))
 	if d.last.base == "" {
@@ -27,7 +27,7 @@ func Dockerfile(src []byte, o Options, inspect func(image string) Image) (*Resul
 	}
 	c := conversion{Options: o, draft: &node{isBlock: true}}
 	name := projectName(o.Name)
-	task := c.draft.block("task", name, 1)
+	task := &node{key: "task", label: name, origin: 1, isBlock: true}
 	task.attr("count", "1", 1)
 	c.declareHost(name)
 	c.writeBuild(task, d)
@@ -43,7 +43,7 @@ func Dockerfile(src []byte, o Options, inspect func(image string) Image) (*Resul
 	port.attr("to", strconv.Itoa(to), 1)
 	task.pairs("env", []pair{{"PORT", quote(strconv.Itoa(to)), 1}}, 1)
 	task.block("route", "main", 1).attr("host", "local.host", 1)
-	c.allowHost(task, "${local.host}", ".", env)
+	c.allowHost(task, allowedHost, ".", env)
 	writeChecks(task, d.last.healthcheck)
 
 	resources := task.block("resources", "", 1)
@@ -51,7 +51,22 @@ func Dockerfile(src []byte, o Options, inspect func(image string) Image) (*Resul
 	resources.attr("memory", "256", 1)
 	resources.attr("memory_max", "1024", 1)
 	writeVolumes(task, slices.Concat(d.last.volumes, base.Volumes))
-	return c.finish(nil)
+
+	use := c.findPostgres(env)
+	if use == nil {
+		c.draft.children = append(c.draft.children, task)
+		return c.finish(nil)
+	}
+	task.label = "web"
+	job := c.draft.block("job", name, 1)
+	job.children = append(job.children, task)
+	c.writePostgres(job, task, use)
+	result, err := c.finish(nil)
+	if err != nil {
+		return nil, err
+	}
+	result.Password = postgresSecret
+	return result, nil
 }
 
 func (c *conversion) writeBuild(task *node, d *dockerfile) {

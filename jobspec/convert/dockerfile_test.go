@@ -60,8 +60,8 @@ func TestDockerfileHosts(t *testing.T) {
 	files := map[string]string{"Dockerfile": "FROM a"}
 	for dir, name := range map[string]string{"My Shop_2.0": "my-shop-2-0", "商店": "app", "ns": "app", "42": "42",
 		strings.Repeat("x", 99): strings.Repeat("x", 63)} {
-		for namespace, prefix := range map[string]string{"": "", "staging": "staging."} {
-			if host := initJob(t, dir, namespace, files).Tasks[0].Routes[0].Host; host != prefix+name+".localhost" {
+		for namespace, want := range map[string]string{"": "public-ip", "staging": "staging." + name + ".localhost"} {
+			if host := initJob(t, dir, namespace, files).Tasks[0].Routes[0].Host; host != want {
 				t.Errorf("%q in namespace %q has the host %q", dir, namespace, host)
 			}
 		}
@@ -79,7 +79,7 @@ func TestDockerfileOfDjango(t *testing.T) {
 		"shop/settings.py": `ALLOWED_HOSTS = os.environ["SHOP_HOSTS"].split(" ")`,
 	})
 	task, build := j.Tasks[0], j.Builds()[0]
-	if task.Env["KEY"] != "hush" || task.Env["SHOP_HOSTS"] != "shop.localhost localhost" || len(task.Volumes) != 2 ||
+	if task.Env["KEY"] != "hush" || task.Env["SHOP_HOSTS"] != "* localhost" || len(task.Volumes) != 2 ||
 		len(task.Checks) != 2 || !build.SSH || build.Secrets[0].Env != "pip_token" ||
 		strings.Contains(j.Source.HCL, "hush") || len(task.Undeclared([]string{"/app/data", "/tmp", "/data"})) > 0 {
 		t.Errorf("got %+v from\n%s", task, j.Source.HCL)

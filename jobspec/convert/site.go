@@ -9,17 +9,24 @@ import (
 	"strings"
 
 	"github.com/hashicorp/hcl/v2/hclsyntax"
+
+	"cube/api"
 )
 
 // declareHost defines local.host, which differs in each namespace so that one file serves staging and production.
 func (c *conversion) declareHost(name string) {
 	locals := &node{key: "locals", isBlock: true, keepOrder: true, origin: 1}
-	locals.attr("domain", quote(name+".localhost"), 1).
-		note("To go live, put your own domain here, and point it at an edge node.")
-	locals.attr("host", `namespace() == "default" ? local.domain : "${namespace()}.${local.domain}"`, 1).
-		note("'cube run -namespace staging' runs a separate copy at staging.DOMAIN.")
+	locals.attr("domain", quote(api.PublicIPHost), 1).
+		note("The site is at an edge node's IP address. For HTTPS, put your domain here, and point it at that address.")
+	locals.attr("parent", `local.domain == "public-ip" ? `+quote(name+".localhost")+` : local.domain`, 1).
+		note("'cube run -namespace staging' runs a separate copy at staging.DOMAIN. An IP address has no subdomains.")
+	locals.attr("host", `namespace() == "default" ? local.domain : "${namespace()}.${local.parent}"`, 1)
 	c.draft.children = slices.Insert(c.draft.children, 0, locals)
 }
+
+// allowedHost is local.host as an entry of ALLOWED_HOSTS. The file can't know the edges' addresses, but edges only pass
+// the route's own requests on.
+const allowedHost = `${local.host == "public-ip" ? "*" : local.host}`
 
 // allowHost adds host, which is the inside of an HCL string, to Django's ALLOWED_HOSTS. Django would otherwise answer
 // every request with 400. dir has the task's code, if any, and fileEnv has the values in its env files.
@@ -30,7 +37,7 @@ func (c *conversion) allowHost(task *node, host, dir string, fileEnv map[string]
 		values[m[1]] = quote(cmp.Or(fileEnv[m[1]], "localhost"))
 	} else if setting != "" && !strings.Contains(setting, "*") {
 		c.findings = append(c.findings, Finding{File: printable(file), Line: line, What: "ALLOWED_HOSTS",
-			Why: "Django answers other hosts with 400", Instead: `if that happens, add ".localhost" and your domain`})
+			Why: "Django answers other hosts with 400", Instead: `if that happens, add "*" until you have a domain`})
 	}
 	for name, value := range fileEnv {
 		if strings.HasSuffix(name, "ALLOWED_HOSTS") {
