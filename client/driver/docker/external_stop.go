@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
@@ -57,6 +58,10 @@ func (d *Driver) explainExit(ctx context.Context, c container.InspectResponse) (
 			x.Interrupted = x.Code == 0
 			x.KilledBy = reason.EngineStopped
 		}
+		failedByItself := !maybeStopped && x.Code != 0 && x.Signal == 0
+		if failedByItself && x.Message == "" {
+			x.Message = d.architectureMismatch(ctx, c.Image)
+		}
 		return x, err
 	}
 	all := 0
@@ -79,6 +84,16 @@ func (d *Driver) explainExit(ctx context.Context, c container.InspectResponse) (
 		x.KilledBy = reason.EngineDied
 	}
 	return x, err
+}
+
+// architectureMismatch returns a note if the image is for another architecture, or else "". Such an image isn't
+// refused, because the node may have an emulator. Without one, the program's exit code and output are misleading.
+func (d *Driver) architectureMismatch(ctx context.Context, imageID string) string {
+	i, err := d.inspectImage(ctx, imageID)
+	if err != nil || i.Architecture == "" || i.Architecture == runtime.GOARCH {
+		return ""
+	}
+	return fmt.Sprintf("the image is for %.20s, but the node is %s", i.Architecture, runtime.GOARCH)
 }
 
 // isShuttingDown reports whether the engine, which has just reported an exit, no longer takes requests.

@@ -3,12 +3,15 @@ package docker
 import (
 	"context"
 	"io"
+	"runtime"
 	"testing"
 	"time"
 
 	"github.com/docker/docker/api/types"
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/events"
+	"github.com/docker/docker/api/types/image"
+	"github.com/docker/docker/client"
 
 	"cube/api/reason"
 	"cube/client/driver"
@@ -32,7 +35,13 @@ func TestIsStopSignal(t *testing.T) {
 // eventHistory is an engine that remembers the events of one container.
 type eventHistory struct {
 	engine
-	past []events.Message
+	past         []events.Message
+	architecture string // of the container's image
+}
+
+func (h eventHistory) ImageInspect(context.Context, string,
+	...client.ImageInspectOption) (image.InspectResponse, error) {
+	return image.InspectResponse{Architecture: h.architecture}, nil
 }
 
 func (h eventHistory) Events(_ context.Context, o events.ListOptions) (<-chan events.Message, <-chan error) {
@@ -92,6 +101,32 @@ func TestExplainExit(t *testing.T) {
 			ContainerJSONBase: &container.ContainerJSONBase{State: state}, Config: config})
 		if err != nil || x.OOM != c.oom || x.KilledBy != c.by {
 			t.Errorf("%s: exit = %+v, %v; want OOM %v, killed by %q", name, x, err, c.oom, c.by)
+		}
+	}
+}
+
+func TestExplainExitOfForeignImage(t *testing.T) {
+	now := time.Now()
+	for _, c := range []struct {
+		architecture string
+		code         int
+		want         string
+	}{
+		{"s390x", 127, "the image is for s390x, but the node is " + runtime.GOARCH},
+		{"s390x", 0, ""},
+		{runtime.GOARCH, 127, ""},
+	} {
+		d, err := newDriver(Config{Owner: driver.Owner{ClusterID: "c", NodeID: "n"}, DataDir: t.TempDir()},
+			eventHistory{past: []events.Message{{Action: events.ActionDie, Time: now.Unix()}},
+				architecture: c.architecture})
+		if err != nil {
+			t.Fatal(err)
+		}
+		state := &container.State{ExitCode: c.code, StartedAt: now.Format(time.RFC3339Nano)}
+		x, err := d.explainExit(t.Context(), container.InspectResponse{
+			ContainerJSONBase: &container.ContainerJSONBase{State: state}, Config: &container.Config{}})
+		if err != nil || x.Message != c.want {
+			t.Errorf("%s, exit code %d: message = %q, %v; want %q", c.architecture, c.code, x.Message, err, c.want)
 		}
 	}
 }
