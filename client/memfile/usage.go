@@ -28,7 +28,7 @@ type usage struct {
 
 // pages rounds a size up to whole pages. Even an empty file costs one, because inodes are limited too.
 func pages(size int64) int64 {
-	const page = 4 << 10
+	page := int64(os.Getpagesize()) // Some ARM kernels use 16 or 64 KiB.
 	return max(page, (size+page-1)/page*page)
 }
 
