@@ -215,3 +215,25 @@ func TestRoster(t *testing.T) {
 		}
 	})
 }
+
+func TestSecondVoterWaitsForTheThird(t *testing.T) {
+	now := time.Unix(1e9, 0)
+	config := []raft.Server{{ID: "a", Address: "a:5556"}, {ID: "b", Address: "b:5556", Suffrage: raft.Nonvoter},
+		{ID: "c", Address: "c:5556", Suffrage: raft.Nonvoter}}
+	servers := seen(api.Member{ID: "b", ClusterID: "c1"}, api.Member{ID: "c", ClusterID: "c1"})
+	promotes := func(failing string, after time.Duration) bool {
+		v := Voters{Self: "a", ThirdDue: now.Add(time.Hour)}
+		v.Next(now, "c1", config, servers, map[string]bool{failing: true})
+		change, _ := v.Next(now.Add(after), "c1", config, servers, map[string]bool{failing: true})
+		return change != nil
+	}
+	if !promotes("", StabilizationTime) {
+		t.Error("two stable servers don't vote")
+	}
+	if promotes("c", time.Minute) {
+		t.Error("the second server votes while the third doesn't respond")
+	}
+	if !promotes("c", time.Hour) {
+		t.Error("the second server waits for ever")
+	}
+}

@@ -30,7 +30,10 @@ type Change struct {
 type Voters struct {
 	Self    string
 	Address string // the address that this server advertises
-	healthy map[string]time.Time
+	// ThirdDue is until when another new server is expected. Until then, a second voter waits for a third, because
+	// two are less safe than one.
+	ThirdDue time.Time
+	healthy  map[string]time.Time
 }
 
 // Next returns the next change to the Raft configuration, or nil if there is none. If recheckAt is set, the caller must
@@ -49,6 +52,7 @@ func (v *Voters) Next(now time.Time, clusterID string, config []raft.Server, ser
 	if v.healthy == nil {
 		v.healthy = make(map[string]time.Time)
 	}
+	var stable []raft.Server
 	for _, s := range servers {
 		if s.ID == v.Self || !mayServe(s, clusterID) {
 			delete(v.healthy, s.ID)
@@ -78,16 +82,26 @@ func (v *Voters) Next(now time.Time, clusterID string, config []raft.Server, ser
 			v.healthy[s.ID] = now
 		}
 		if at := since.Add(StabilizationTime); at.After(now) {
-			if recheckAt.IsZero() || at.Before(recheckAt) {
-				recheckAt = at
-			}
+			recheckAt = api.Earliest(recheckAt, at)
 			continue
 		}
-		member.Suffrage = raft.Voter
-		reason := fmt.Sprintf("healthy for %s", StabilizationTime)
-		return &Change{Server: member, Reason: reason}, time.Time{}
+		stable = append(stable, member)
 	}
-	return nil, recheckAt
+	return v.promote(now, config, stable, recheckAt)
+}
+
+// promote is the end of Next, given the non-voters that are stable.
+func (v *Voters) promote(now time.Time, config, stable []raft.Server, recheckAt time.Time) (*Change, time.Time) {
+	if len(stable) == 0 {
+		return nil, recheckAt
+	}
+	voters := slices.DeleteFunc(slices.Clone(config), func(s raft.Server) bool { return s.Suffrage != raft.Voter })
+	if len(voters) == 1 && len(stable) == 1 && v.ThirdDue.After(now) {
+		return nil, api.Earliest(recheckAt, v.ThirdDue)
+	}
+	member := stable[0]
+	member.Suffrage = raft.Voter
+	return &Change{Server: member, Reason: fmt.Sprintf("healthy for %s", StabilizationTime)}, time.Time{}
 }
 
 // mayServe reports whether a server is alive, has an address, and belongs to no other cluster.

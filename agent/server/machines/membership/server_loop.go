@@ -27,6 +27,9 @@ const configurationRetry = time.Second
 // keeps its private address.
 const externalRetry = time.Minute
 
+// thirdServerWait is how long a second server waits for a third that doesn't come, before it votes anyway.
+const thirdServerWait = time.Hour
+
 // serverLoop adds new servers to the Raft configuration and promotes them to voters once they are stable.
 type serverLoop struct {
 	loop.State
@@ -95,6 +98,7 @@ func (m *serverLoop) pass(now time.Time) (loop.Wakeup, error) {
 	wake := loop.Wakeup{Changes: [4]<-chan struct{}{m.Roster.Changed.Wait(), m.unresponsive.changed.Wait(),
 		m.Watch(fsm.TableTrust), m.AddressChanged()}}
 	m.voters.Address = m.Address()
+	m.voters.ThirdDue = now.Add(m.thirdServerDue().Sub(m.Now()))
 	servers, retry := m.verifiedServers()
 	change, again := m.voters.Next(now, m.ClusterID, m.Node.Servers(), servers, m.unresponsive.get())
 	wake.At = api.Earliest(again, retry)
@@ -113,6 +117,30 @@ func (m *serverLoop) pass(now time.Time) (loop.Wakeup, error) {
 		wake.At = now // Run again immediately, since more changes may be pending.
 	}
 	return wake, nil
+}
+
+// thirdServerDue returns members.Voters.ThirdDue, by the cluster's clock. A third server is expected if it has been
+// accepted, or if an invitation has a place for it.
+func (m *serverLoop) thirdServerDue() time.Time {
+	snapshot := m.Machine.Snapshot()
+	servers, accepted := 0, time.Time{}
+	for key := range snapshot.MemberKeys() {
+		if key.Role == api.RoleServer && !key.Revoked && !key.Leaving {
+			servers++
+			accepted = api.Latest(accepted, key.AcceptedAt)
+		}
+	}
+	limit := accepted.Add(thirdServerWait)
+	if servers > 2 {
+		return limit
+	}
+	due := m.Now()
+	for i := range snapshot.NodeInvitations() {
+		if i.Role == api.RoleServer && i.Remaining > 0 {
+			due = api.Latest(due, api.Earliest(i.Expires, limit))
+		}
+	}
+	return due
 }
 
 // unfinishedRemoval returns the membership change needed to finish removing a server that is leaving, or that has been
