@@ -115,6 +115,11 @@ cross: ## build the command line, without the agent, for macOS and Windows
 		GOOS=$${platform%/*} GOARCH=$${platform#*/} $(FAST_GO) build -ldflags '$(LDFLAGS)' -o bin/$$platform/ .; \
 	done
 
+.PHONY: package
+package: ARCH ?= amd64
+package: ## build bin/cube, and beside it the package that 'cube install' sends: ARCH="amd64 arm64"
+	$(FAST_GO) run ./internal/tools/release -quick '$(ARCH)' -out bin
+
 .PHONY: release
 release: ## build packages, archives and images into bin/release, twice: VERSION=1.2.0 PLATFORMS=linux/amd64
 	$(GO) run ./internal/tools/release $(if $(VERSION),-version '$(VERSION)') $(if $(PLATFORMS),-platforms '$(PLATFORMS)')

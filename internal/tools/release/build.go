@@ -79,7 +79,7 @@ func (b build) pack(ctx context.Context, p platform, binary string) error {
 	if err := b.writeServerImage(p, program, notices, restic); err != nil {
 		return err
 	}
-	return b.writePackages(ctx, p, binary, notices)
+	return b.writePackages(ctx, p, binary, notices, "deb", "rpm", "apk")
 }
 
 func (b build) write(name string, content []byte) error {

@@ -19,6 +19,11 @@ func currentCommit(ctx context.Context) (hash string, date time.Time, err error)
 	if changes != "" {
 		return "", date, errors.New("there are uncommitted changes, but a release is built from a commit. Commit or stash them first")
 	}
+	return lastCommit(ctx)
+}
+
+// lastCommit returns the hash and date of HEAD.
+func lastCommit(ctx context.Context) (hash string, date time.Time, err error) {
 	head, err := execute(ctx, "", nil, "git", "log", "-1", "--no-show-signature", "--format=%H %ct")
 	if err != nil {
 		return "", date, err

@@ -19,10 +19,18 @@ func main() {
 	number := flag.String("version", version.Number, "version `number` of the release")
 	platforms := flag.String("platforms", supportedPlatforms, "`list` of platforms, separated by spaces")
 	out := flag.String("out", "bin/release", "output `directory`, which must not exist")
+	quick := flag.String("quick", "",
+		"only build this machine's binary and the deb packages for these `architectures`, from the working tree")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := run(ctx, *number, *platforms, *out); err != nil {
+	var err error
+	if *quick != "" {
+		err = buildQuickly(ctx, *number, *quick, *out)
+	} else {
+		err = run(ctx, *number, *platforms, *out)
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "Error:", err)
 		os.Exit(1)
 	}

@@ -20,13 +20,13 @@ func installNFPM(ctx context.Context, dir string) (string, error) {
 	return filepath.Join(dir, "nfpm"), err
 }
 
-// writePackages writes the packages that package/nfpm.yaml defines.
-func (b build) writePackages(ctx context.Context, p platform, binary string, notices []byte) error {
+// writePackages writes the packages that package/nfpm.yaml defines, in the given formats.
+func (b build) writePackages(ctx context.Context, p platform, binary string, notices []byte, formats ...string) error {
 	noticesPath := binary + "-" + noticesFile
 	if err := os.WriteFile(noticesPath, notices, 0o644); err != nil {
 		return err
 	}
-	for _, format := range []string{"deb", "rpm", "apk"} {
+	for _, format := range formats {
 		version := b.version
 		if format == "apk" { // apk only accepts a fixed set of suffixes.
 			version = strings.Replace(version, "-dev", "-pre", 1)
