@@ -27,6 +27,7 @@ func addAgentCommands(m *cli.Meta) {
 	m.Supervise = newSuperviseCommand
 	m.Edge = newEdgeCommand
 	m.Uninstall = newUninstallCommand
+	m.InstallHelper = newInstallHelper
 	m.Recover = agent.Recover
 	m.TakeOver = agent.TakeOver
 	m.ReadBackup = agent.ReadBackup

@@ -20,6 +20,9 @@ const hiddenSupervise = "supervise"
 // hiddenEdge is the command that runs or stops a node's edge process. Few users need it.
 const hiddenEdge = "edge"
 
+// hiddenInstallHelper is the command that 'cube install' runs on the machines.
+const hiddenInstallHelper = "install-helper"
+
 // allCommands returns all commands, keyed by name.
 func allCommands(m *cli.Meta) map[string]cli.Runner {
 	all := map[string]cli.Runner{}
@@ -31,6 +34,9 @@ func allCommands(m *cli.Meta) map[string]cli.Runner {
 	}
 	if m.Edge != nil {
 		all[hiddenEdge] = m.Edge(m)
+	}
+	if m.InstallHelper != nil {
+		all[hiddenInstallHelper] = m.InstallHelper(m)
 	}
 	if m.Supervise != nil {
 		all[hiddenSupervise] = m.Supervise(m)
@@ -86,7 +92,7 @@ func leafCommands(m *cli.Meta) []*cli.Command {
 		newTokenCreate(m), newTokenList(m), newTokenRevoke(m), newAccessInvite(m), newLogin(m), newLogout(m),
 		newUI(m), newOperatorNetwork(m), newSettingsApply(m), newSettingsShow(m),
 		newOperatorDoctor(m), newOperatorAlerts(m), newOperatorDashboard(m),
-		newAgentReload(m), newAgentTakeOver(m),
+		newInstall(m), newAgentReload(m), newAgentTakeOver(m),
 		newVersion(m),
 	)
 }
@@ -100,7 +106,7 @@ func subcommands(commands map[string]cli.Runner, parent string) []string {
 		if !ok || strings.Contains(word, " ") {
 			continue
 		}
-		if name != hiddenSupervise && name != hiddenEdge {
+		if !slices.Contains([]string{hiddenSupervise, hiddenEdge, hiddenInstallHelper}, name) {
 			words = append(words, word)
 		}
 	}

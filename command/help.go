@@ -19,7 +19,7 @@ func helpSections() []helpSection {
 		{"Common commands", append(commonCommands(), "ui")},
 		{"Deploy apps", []string{"task", "deployment", "image", "secret", "volume", "route", "certificate"}},
 		{"See what is happening", []string{"cluster", "top", "events", "alloc", "service"}},
-		{"Manage machines", []string{"agent", "node", "server", "settings", "rebalance", "sim", "operator"}},
+		{"Manage machines", []string{"install", "agent", "node", "server", "settings", "rebalance", "sim", "operator"}},
 		{"Control access", []string{"login", "logout", "access", "token", "namespace", "audit"}},
 		{"This installation", []string{"version", "uninstall"}},
 	}

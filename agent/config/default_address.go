@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"slices"
@@ -18,6 +19,13 @@ const joinLookupTimeout = 3 * time.Second
 type hostAddress struct {
 	device string
 	ip     net.IP
+}
+
+// DefaultAddresses returns the address that an agent with this configuration would advertise on this machine, and the
+// machine's public address or "". The configuration needn't be complete.
+func (c *Config) DefaultAddresses() (advertise, public string) {
+	advertise, public = hostNetwork{join: c.Join, earlier: c.EarlierAddresses().Own}.DefaultAddress()
+	return cmp.Or(c.Advertise, advertise), public
 }
 
 func (h hostNetwork) DefaultAddress() (advertise, public string) {

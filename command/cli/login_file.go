@@ -88,6 +88,29 @@ type loginConnection struct {
 	client  api.Cluster
 }
 
+// UseLogin makes the login for a cluster the latest, and returns a client with it. If none of the login's servers
+// answers, the client tries address.
+func (m *Meta) UseLogin(cluster, address string) (api.Cluster, error) {
+	logins, err := m.LoadLogins()
+	if err != nil {
+		return nil, err
+	}
+	login := findLogin(logins, func(l SavedLogin) bool { return l.Cluster == cluster })
+	if login == nil {
+		return nil, errors.New("there is no login for the cluster")
+	}
+	if err := m.SaveLogins(slices.Insert(WithoutLogin(logins, cluster), 0, *login)); err != nil {
+		return nil, err
+	}
+	login.Servers = append(login.Servers, net.JoinHostPort(address, "5556"))
+	client, err := m.LoginClient(*login, "")
+	if err != nil {
+		return nil, err
+	}
+	m.usedLogin.Store(&loginConnection{cluster: cluster, client: client})
+	return client, nil
+}
+
 // updateLoginServers saves the cluster's current servers, so that the login can fail over to those that joined after it
 // was made. Errors are ignored, because the next command tries again.
 func (m *Meta) updateLoginServers(ctx context.Context) {

@@ -39,7 +39,7 @@ type Meta struct {
 	ReadBackup func(ctx context.Context, in api.GivenStores, key *seal.Key, volume string,
 		of rest.BackupDownload, w io.Writer) (*api.VolumeBackup, error)
 	// These factories create the commands that only run on Linux. A command is not registered if its factory is nil.
-	Agent, Supervise, Edge, Uninstall func(*Meta) Runner
+	Agent, Supervise, Edge, Uninstall, InstallHelper func(*Meta) Runner
 	// Version is the version of this binary.
 	Version string
 

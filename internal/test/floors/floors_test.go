@@ -184,7 +184,7 @@ func TestProjectFiles(t *testing.T) {
 	// These only open the system's files, the user's settings, and paths from the command line.
 	exempt := strings.Fields(`agent_reload.go certificate_set.go operator_backup_restore.go settings_file.go
 		task_cp.go task_dispatch.go cli/credential_precedence.go cli/file_io.go cli/login_file.go cli/open_browser.go
-		cli/recovery_key_flag.go submit/import_source.go`)
+		cli/recovery_key_flag.go submit/import_source.go install/package.go install/probe.go`)
 	for _, s := range tree(t) {
 		if s.test || !within(s.pkg, "command") || s.pkg == "command/project" ||
 			slices.Contains(exempt, strings.TrimPrefix(s.path, "command/")) {
