@@ -111,15 +111,12 @@ func (m *machine) loadImage(t *testing.T, image, name string) {
 }
 
 // block is a fenced code block of a page.
-type block struct {
-	language, text string
-	labels         []string // the words after the language, which readers don't see
-}
+type block struct{ language, text string }
 
 func blocks(page string) []block {
 	var out []block
-	for _, m := range regexp.MustCompile("(?ms)^```(\\w+)([^\n]*)\n(.*?)^```").FindAllStringSubmatch(page, -1) {
-		out = append(out, block{language: m[1], labels: strings.Fields(m[2]), text: m[3]})
+	for _, m := range regexp.MustCompile("(?ms)^```(\\w+)[^\n]*\n(.*?)^```").FindAllStringSubmatch(page, -1) {
+		out = append(out, block{language: m[1], text: m[2]})
 	}
 	return out
 }

@@ -109,6 +109,14 @@ func newRouter(t *testing.T) *machine {
 func (m *machine) attach(t *testing.T, name string, number int) *machine {
 	t.Helper()
 	added := bootMachine(t, name)
+	m.plugIn(t, added, number)
+	return added
+}
+
+// plugIn connects a machine to the router m, with addresses that end with the given number.
+func (m *machine) plugIn(t *testing.T, added *machine, number int) {
+	t.Helper()
+	name := added.name
 	added.ip, added.ip6 = fmt.Sprint("10.77.0.", number), fmt.Sprint("fd77::", number)
 	out, err := exec.Command("nsenter", "--net="+string(m.network), "ip", "link", "add", "name", name, "master", "lan",
 		"up", "type", "veth", "peer", "name", "eth0", "netns", fmt.Sprint(added.pid)).CombinedOutput()
@@ -119,7 +127,6 @@ func (m *machine) attach(t *testing.T, name string, number int) *machine {
 		ip address add %s/24 dev eth0
 		ip address add %s/64 dev eth0 nodad
 		ip route add default via %s`, added.ip, added.ip6, m.ip)
-	return added
 }
 
 // command is like exec.Command, but the result must be started with m.start.

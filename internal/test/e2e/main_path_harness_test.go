@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"crypto/rand"
 	"fmt"
 	"io"
 	"net"
@@ -15,35 +14,22 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/miekg/dns"
 
 	"cube/agent/server/storage/backup/s3test"
 	"cube/internal/lib/httpio"
+	"cube/internal/lib/version"
 	"cube/internal/test/waittest"
 )
-
-// withoutSystemd stands in for the commands that need systemd or a package mirror. The tests of internal/tools/release
-// install the real packages under the real systemd.
-const withoutSystemd = `set -eo pipefail
-apt-get() {
-	install -D -t /etc/cube "$PACKAGE/cube.hcl"
-	echo "edge { public_addresses = [\"$ADDRESS\"] }" >/etc/cube/edge.hcl # because it is a private one
-}
-journalctl() { timeout 60 tail -f -n +1 ~/log; } 2>/dev/null
-systemctl() {
-	[ "$*" = "enable --now cube" ] && touch ~/log
-	setsid cube agent -config /etc/cube -data-dir ~/data >>~/log 2>&1 &
-	grep -q '==> Cube agent' <(journalctl)
-}
-`
 
 // guide has what the main path needs: a laptop, machines, a bucket, DNS, a certificate authority and a chat.
 type guide struct {
 	t        *testing.T
 	router   *machine
 	laptop   *reader
-	machines map[string]*reader
+	machines map[string]*rentedMachine
 	store    *s3test.Server
 	zone     pebbleZone
 	prelude  string
@@ -53,21 +39,19 @@ type guide struct {
 }
 
 func newGuide(t *testing.T, machines int) *guide {
-	g := &guide{t: t, router: newRouter(t), store: s3test.Start(t), machines: map[string]*reader{}}
-	g.laptop = g.rent("laptop", 9)
+	g := &guide{t: t, router: newRouter(t), store: s3test.Start(t), machines: map[string]*rentedMachine{}}
+	g.laptop = newLaptop(t, g.router, buildPackage(t, version.Number))
+	g.laptop.host.withDocker(t, "--registry-mirror", "http://"+mirror, "--insecure-registry", mirror)
 	g.laptop.host.loadImage(t, "cube/python:1", pythonImage)
 	for i := 1; i <= machines; i++ {
-		g.rent(fmt.Sprint("m", i), i)
+		g.rent(i)
 	}
 	g.startDNS()
 	g.startMirror()
 	g.publish("postgres:18")
 	acme, root := g.startAuthority()
 	receiver := g.startReceiver()
-	files, err := filepath.Abs("../../tools/release/package")
-	g.must(err)
-	g.prelude = fmt.Sprintf("export PACKAGE=%q SSL_CERT_FILE=%q CURL_CA_BUNDLE=%q\n%s", files, g.store.CAFile, root,
-		withoutSystemd)
+	g.prelude = fmt.Sprintf("set -eo pipefail; export USER=ada CURL_CA_BUNDLE=%q\n", root)
 	g.own = []string{"203.0.113.", "10.77.0.", "YOUR-KEY-ID", s3test.KeyID, "YOUR-SECRET-KEY", s3test.Secret,
 		"s3://s3.eu-west-1.amazonaws.com/shop-backups", g.store.Address, "shop.example.com", shopHost,
 		"https://chat.example.com", receiver, "https://checks.example.com", receiver,
@@ -84,38 +68,34 @@ func (g *guide) must(err error) {
 }
 
 func (g *guide) logFailure() {
-	if !g.t.Failed() {
-		return
-	}
-	g.t.Logf("the calls to the two URLs:\n%s", &g.calls)
-	for name, p := range g.machines {
-		if log, err := os.ReadFile(filepath.Join(p.home, "log")); err == nil {
-			g.t.Logf("the log of %s:\n%s", name, tail(string(log), 30))
-		}
+	if g.t.Failed() {
+		g.t.Logf("the calls to the two URLs:\n%s", &g.calls)
 	}
 }
 
-func (g *guide) rent(name string, number int) *reader {
-	p := &reader{t: g.t, dir: g.t.TempDir(), home: homeFor(g.t, 0)}
-	g.must(os.Symlink(binary, filepath.Join(p.home, "cube")))
-	g.machines[name] = p
-	g.powerOn(name, number)
-	return p
+// rent adds a bare machine. Its files only lead Docker and Cube to the test's stand-ins for the internet.
+func (g *guide) rent(number int) {
+	m := rentMachine(g.t, g.router, g.laptop, number)
+	g.machines[m.name] = m
+	authority, err := os.ReadFile(g.store.CAFile)
+	g.must(err)
+	m.sh(g.t, `save() { echo "$2" | install -D -m 644 /dev/stdin "$1"; }
+		save /etc/docker/daemon.json '{"registry-mirrors": ["http://%[1]s"], "insecure-registries": ["%[1]s"]}'
+		save /etc/ssl/certs/store.pem '%s'
+		save /etc/cube/edge.hcl 'edge { public_addresses = ["%s"] }'`, mirror, authority, m.ip)
+	g.reachStore(m.machine)
 }
 
-// powerOn boots a machine with Docker and a way to the store. Its images and /etc/cube outlast a reboot.
-func (g *guide) powerOn(name string, number int) {
-	p := g.machines[name]
-	p.host = g.router.attach(g.t, name, number)
-	p.host.disk = filepath.Join(p.home, "docker")
-	p.host.sh(g.t, `cp -a /etc /run/etc; mount --bind /run/etc /etc
-		mkdir -p /etc/cube %[1]s/etc; mount --bind %[1]s/etc /etc/cube
-		mount --bind %s /proc/sys/kernel/random/boot_id`, p.home, write(g.t, "boot-id", rand.Text()))
-	p.host.withDocker(g.t, "--registry-mirror", "http://"+mirror, "--insecure-registry", mirror)
+func (g *guide) powerOn(name string) {
+	g.machines[name].powerOn()
+	g.reachStore(g.machines[name].machine)
+}
 
+// reachStore gives a machine a way to the store, which listens on the test's own loopback interface.
+func (g *guide) reachStore(m *machine) {
 	address, err := url.Parse(g.store.Address)
 	g.must(err)
-	listener := g.listen(p.host, "127.0.0.1:"+address.Port())
+	listener := g.listen(m, "127.0.0.1:"+address.Port())
 	go func() {
 		for near, err := listener.Accept(); err == nil; near, err = listener.Accept() {
 			if far, err := net.Dial("tcp", listener.Addr().String()); err == nil {
@@ -125,11 +105,6 @@ func (g *guide) powerOn(name string, number int) {
 			}
 		}
 	}()
-}
-
-func (g *guide) powerOff(name string) {
-	g.router.sh(g.t, "ip link delete %s", name)
-	g.machines[name].host.halt()
 }
 
 func (g *guide) listen(m *machine, address string) (listener net.Listener) {
@@ -219,23 +194,17 @@ func (g *guide) sections(page string) (all []section) {
 }
 
 // follow does what a section's blocks say. Unlike TestDocumentation, it also runs sh blocks, and every command must
-// succeed. A block's labels name its machines, and the default is the laptop.
+// succeed. They all run on the laptop.
 func (g *guide) follow(s section) {
 	for _, b := range blocks(s.text) {
-		if b.language != "sh" && b.language != "console" {
+		switch b.language {
+		case "sh":
+			g.run(b.text)
+		case "console":
+			g.transcript(b.text)
+		default:
 			b.text = g.personalize(b.text)
 			g.laptop.save(b)
-			continue
-		}
-		if len(b.labels) == 0 {
-			b.labels = []string{"laptop"}
-		}
-		for _, name := range b.labels {
-			if b.language == "sh" {
-				g.runOn(name, b.text)
-			} else {
-				g.transcript(name, b.text)
-			}
 		}
 	}
 }
@@ -245,13 +214,13 @@ func (g *guide) personalize(text string) string {
 	return strings.NewReplacer(g.own...).Replace(text)
 }
 
-func (g *guide) transcript(name, text string) {
+func (g *guide) transcript(text string) {
 	onlyLooks := regexp.MustCompile(`^(curl -sS \S+|cube cluster status)$`)
 	for _, step := range strings.Split("\n"+text, "\n$ ")[1:] {
 		command, want, _ := strings.Cut(step, "\n")
 		if onlyLooks.MatchString(command) {
 			g.await(command, want)
-		} else if err := g.compare(want, g.runOn(name, "set +e; "+command)); err != nil {
+		} else if err := g.compare(want, g.run("set +e; "+command)); err != nil {
 			g.t.Errorf("$ %s\n%v", command, err)
 		}
 	}
@@ -269,18 +238,16 @@ func (g *guide) compare(want, got string) error {
 	return nil
 }
 
-func (g *guide) try(name, script string) (out string, ok bool) {
-	p := g.machines[name]
-	script = fmt.Sprintf("ADDRESS=%s\n%s%s\n[ $? = 0 ] && printf succeeded", p.host.ip, g.prelude,
-		g.personalize(script))
-	return strings.CutSuffix(p.runWithin(2*generous, script), "succeeded")
+func (g *guide) try(script string) (out string, ok bool) {
+	script = g.prelude + g.personalize(script) + "\n[ $? = 0 ] && printf succeeded"
+	return strings.CutSuffix(g.laptop.runWithin(10*time.Minute, script), "succeeded")
 }
 
-// runOn runs a script that must succeed, and returns its output.
-func (g *guide) runOn(name, script string) string {
+// run runs a script on the laptop that must succeed, and returns its output.
+func (g *guide) run(script string) string {
 	g.t.Helper()
-	out, ok := g.try(name, script)
-	g.t.Logf("%s$ %s\n%s", name, script, out)
+	out, ok := g.try(script)
+	g.t.Logf("$ %s\n%s", script, out)
 	if !ok {
 		g.t.Fatal("the commands failed")
 	}
@@ -293,7 +260,7 @@ func (g *guide) runOn(name, script string) string {
 // says runs a script on the laptop, which must succeed and print want, among other things.
 func (g *guide) says(script, want string) {
 	g.t.Helper()
-	if !strings.Contains(g.runOn("laptop", script), want) {
+	if !strings.Contains(g.run(script), want) {
 		g.t.Errorf("want %q in that output", want)
 	}
 }
@@ -302,7 +269,7 @@ func (g *guide) says(script, want string) {
 func (g *guide) await(script, want string) {
 	g.t.Helper()
 	waittest.Eventually(g.t, script, generous, func() error {
-		got, _ := g.try("laptop", script)
+		got, _ := g.try(script)
 		return g.compare(want, got)
 	})
 }

@@ -53,7 +53,7 @@ func (g *guide) recipes() map[string]func(section) {
 		}
 	}
 	return map[string]func(section){
-		"6. Use the new machines":          g.useNewMachines,
+		"5. Grow to three machines":        g.useNewMachines,
 		"Deploy a change with a migration": then(queryShop+"'SELECT item, note FROM orders'", "teapot|"),
 		"Roll back":                        then(fmt.Sprintf(runReport, "report"), "Hello! Orders so far: 1"),
 		"Set up staging":                   then(fmt.Sprintf(runReport, "staging:report"), "Orders so far: 0"),
@@ -87,7 +87,7 @@ func (g *guide) useNewMachines(s section) {
 }
 
 func (g *guide) changePassword(s section) {
-	old := g.runOn("laptop", "cube exec shop/web -- printenv DATABASE_URL 2>/dev/null")
+	old := g.run("cube exec shop/web -- printenv DATABASE_URL 2>/dev/null")
 	g.follow(s)
 	g.says(visitShop, "Orders so far: 1")
 	g.says(fmt.Sprintf(runReport, "report"), "Orders so far: 1")
@@ -97,19 +97,18 @@ func (g *guide) changePassword(s section) {
 func (g *guide) undoMistake(s section) {
 	g.await("cube volume list | grep -c '^data_shop .*continuous'", "1")
 	// The moment has no fractions, so the mistake has to come in a later second.
-	before := g.runOn("laptop", "date '+%F %T'")
+	before := g.run("date '+%F %T'")
 	g.says(queryShop+"'SELECT pg_sleep(1); DELETE FROM orders'", "DELETE 1")
 	g.says(visitShop, "Orders so far: 0")
-	g.runOn("laptop", "cube volume backup now data") // A reader takes longer to notice than the log takes to be stored.
+	g.run("cube volume backup now data") // A reader takes longer to notice than the log takes to be stored.
 	g.own = append(g.own, "2027-01-04 14:03:20", before)
 	g.follow(s)
 }
 
 func (g *guide) reboot(s section) {
 	g.follow(s)
-	g.powerOff("m2")
-	g.powerOn("m2", 2)
-	g.runOn("m2", "rm ~/log; systemctl enable --now cube")
+	g.machines["m2"].powerOff()
+	g.powerOn("m2")
 	g.await("cube node status | grep -c ' ready  *eligible '", "3")
 	g.await(countMachines, "3 3")
 	g.await(visitShop+" --connect-to ::10.77.0.2", "Sale today! Orders so far: 1")
@@ -117,13 +116,13 @@ func (g *guide) reboot(s section) {
 
 // loseMachine destroys the first machine, with a database of 1 GB, while visitors place orders.
 func (g *guide) loseMachine(s section) {
-	g.runOn("laptop", "cube exec shop/db -- pgbench -U postgres -iq -s 68 shop; cube volume backup now data")
+	g.run("cube exec shop/db -- pgbench -U postgres -iq -s 68 shop; cube volume backup now data")
 	g.await("cube volume list | grep -c '^data_shop .* m1 .*continuous'", "1")
 	g.pointDNS("10.77.0.2", "10.77.0.3")
 	orders := g.router.daemon(g.t, "sh", "-c", g.personalize(`until [ -e /run/closed ]; do
 		now=$(date +%s.%N); `+visitShop+` -k -o /dev/null -d $now && echo $now; sleep 0.05; done; echo finished`))
 	awaitOrders(g.t, orders, 200)
-	g.powerOff("m1")
+	g.machines["m1"].powerOff()
 	g.router.sh(g.t, "touch /run/closed")
 	awaitText(g.t, "the visitor", "finished", orders.String)
 	const command = "cube node recover m1"
@@ -135,18 +134,18 @@ func (g *guide) loseMachine(s section) {
 	g.follow(s)
 	g.await(visitShop+" | grep -c Orders", "1")
 	g.t.Logf("the site works %s after the command", time.Since(start).Round(time.Second))
-	checkOrders(g.t, orders.String(), g.runOn("laptop",
+	checkOrders(g.t, orders.String(), g.run(
 		queryShop+"'SELECT max(item) FROM orders WHERE id > 1 HAVING count(*) = max(id) - min(id) + 1'"))
 	g.await(visitShop+" -d cup", "Thank you.")
 	g.await("(cube node status; cube operator raft list-peers) | grep -cw m1", "0")
-	g.runOn("laptop", "cube exec shop/db -- pg_amcheck -U postgres --install-missing shop")
+	g.run("cube exec shop/db -- pg_amcheck -U postgres --install-missing shop")
 	g.await("cube volume list | grep -c '^data_shop .*continuous'", "1")
 }
 
 // TestUpgradePostgres takes the shop to production with version 17, follows the recipe to 18, and goes back.
 func TestUpgradePostgres(t *testing.T) {
 	g := newGuide(t, 1)
-	m1 := g.machines["m1"].host
+	m1 := g.machines["m1"]
 	g.publish("postgres:17")
 	runs := func(image, orders string) {
 		t.Helper()
@@ -175,7 +174,7 @@ func TestUpgradePostgres(t *testing.T) {
 	g.await("cube status | grep -c Problems", "0")
 
 	g.laptop.file(before)
-	g.runOn("laptop", "cube run -accept-loss data18_shop shop.hcl")
+	g.run("cube run -accept-loss data18_shop shop.hcl")
 	runs("postgres:17", "1")
 }
 
