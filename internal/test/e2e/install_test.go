@@ -200,6 +200,7 @@ func (in *installing) addSecondWithSudo() {
 
 	const command = installOne + " worker-2"
 	in.expect(1, command, "sudo needs a password")
+	in.expect(1, "yes wrong | head -n 3 | script -qec '"+command+"' /dev/null", "cannot become root", "incorrect")
 	in.expect(0, "echo secret | script -qec '"+command+"' /dev/null", "Password for sudo on worker-2",
 		"install restic, Cube 0.1.0; join as a client and an edge", "1 server and 2 nodes")
 	if after := m2.sh(t, started); after != before {

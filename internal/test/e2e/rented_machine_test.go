@@ -46,12 +46,12 @@ func buildPackage(t *testing.T, version string) string {
 }
 
 // newLaptop returns the reader's own computer, with Docker, an SSH key, and the cube of a package directory. The alias
-// worker-N stands for a user with sudo on machine N. Each call of ssh is logged to ~/ssh.log.
+// worker-2 stands for a user with sudo on m2, with m1 as the jump host. Each call of ssh is logged to ~/ssh.log.
 func newLaptop(t *testing.T, router *machine, packages string) *reader {
 	p := &reader{t: t, dir: t.TempDir(), home: homeFor(t, 0), host: router.attach(t, "laptop", 9)}
 	p.host.disk = filepath.Join(p.home, "docker")
 	p.host.sh(t, `cd %s; ln -s %s/cube; ssh-keygen -q -t ed25519 -N '' -f key
-		for n in 1 2 3 4; do printf 'Host worker-%%s\nHostName 10.77.0.%%s\nUser ada\n' $n $n; done >ssh.config
+		printf 'Host worker-2\nHostName 10.77.0.2\nUser ada\nProxyJump root@10.77.0.1\n' >ssh.config
 		printf 'Host *\nIdentityFile %%s/key\nUserKnownHostsFile /dev/null\nStrictHostKeyChecking no\nLogLevel error\n' \
 			"$PWD" >>ssh.config
 		printf '#!/bin/sh\necho "$*" >>~/ssh.log\nexec /usr/bin/ssh -F ~/ssh.config "$@"\n' | install /dev/stdin ssh`,
