@@ -103,7 +103,7 @@ func (m *Machine) checkSystem(found map[string]string) error {
 	case found["init"] != "systemd":
 		return errors.New("it doesn't run systemd. " + byHand)
 	case m.Architecture == "":
-		return fmt.Errorf("Cube doesn't run on %.40q processors. Use a machine with amd64 or arm64", found["architecture"])
+		return fmt.Errorf("its processor is %.40q, which Cube doesn't run on. Use a machine with amd64 or arm64", found["architecture"])
 	case found["snap"] != "":
 		return errors.New("its Docker is a snap, which can't reach Cube's files. Move its containers away, and run 'snap remove docker' there")
 	}

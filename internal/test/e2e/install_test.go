@@ -192,7 +192,7 @@ func (in *installing) startOneMachine() {
 // addSecondWithSudo adds a machine that already runs a container in Docker.
 func (in *installing) addSecondWithSudo() {
 	t, m2 := in.t, in.m2
-	m2.sh(t, "apt-get update; apt-get install -y docker.io")
+	m2.sh(t, "apt-get update; apt-get install -y docker.io; systemctl start docker")
 	m2.importHello(t)
 	m2.sh(t, "docker run --detach --name own cube/hello:1")
 	const started = "docker inspect --format '{{.State.StartedAt}} {{.State.Running}}' own"
