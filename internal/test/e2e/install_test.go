@@ -189,6 +189,14 @@ func (in *installing) startOneMachine() {
 	in.expect(0, "cube image push cube/hello:1; cube run - <<'E'\n"+installedApp+"\nE", "2 of 2")
 }
 
+// typing returns a script that runs a command in a terminal, and types the password at each prompt.
+func typing(password, command string) string {
+	return fmt.Sprintf(`rm -f ~/keys; mkfifo ~/keys; set -o pipefail
+		script -qec '%s' /dev/null <>~/keys | { while IFS= read -rd : said; do
+			printf %%s: "$said"; case $said in *"Password for"*) echo %s >~/keys; esac
+		done; echo "$said"; }`, command, password)
+}
+
 // addSecondWithSudo adds a machine that already runs a container in Docker.
 func (in *installing) addSecondWithSudo() {
 	t, m2 := in.t, in.m2
@@ -200,8 +208,8 @@ func (in *installing) addSecondWithSudo() {
 
 	const command = installOne + " worker-2"
 	in.expect(1, command, "sudo needs a password")
-	in.expect(1, "yes wrong | head -n 3 | script -qec '"+command+"' /dev/null", "cannot become root", "incorrect")
-	in.expect(0, "echo secret | script -qec '"+command+"' /dev/null", "Password for sudo on worker-2",
+	in.expect(1, typing("wrong", command), "cannot become root", "incorrect")
+	in.expect(0, typing("secret", command), "Password for sudo on worker-2",
 		"install restic, Cube 0.1.0; join as a client and an edge", "1 server and 2 nodes")
 	if after := m2.sh(t, started); after != before {
 		t.Errorf("the machine's own container was %q, and is %q", before, after)
