@@ -10,7 +10,7 @@ func navigation() []group {
 		{Title: "Start here", entries: []entry{
 			{"getting-started", "Getting started", "Start a cluster and run your first task in ten minutes."},
 			{"concepts", "Concepts", "Servers, nodes, tasks, routes and volumes, in one picture."},
-			{"install", "Install Cube", "Install a package, a container image or the CLI."},
+			{"install", "Install Cube", "Set up machines over SSH, or install a package, an image or the CLI by hand."},
 			{"production", "Go to production", "From one rented machine to a site with HTTPS and backups."},
 			{"daily-tasks", "Daily tasks", "Short recipes, from a rollback to replacing a machine."},
 			{"compose", "Run a Compose project", "Run it unchanged, bring its data, and add HTTPS and backups."},
