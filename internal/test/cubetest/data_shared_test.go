@@ -105,7 +105,7 @@ func TestSharedDirectoryNeverHasTwoWriters(t *testing.T) {
 			o.strike(o.named(o.dataOf(db).machine), poweredOff)
 			o.pause(90)
 			o.shows("status", "may still write to shared directory db-data")
-			advice := fmt.Sprintf("node recover %.8s", o.named(o.dataOf(db).machine).nodeID())
+			advice := "node recover " + o.dataOf(db).machine
 			o.shows("status db", advice)
 			o.refuses(advice, "-machine-is-off")
 			o.insist(advice)

@@ -226,6 +226,10 @@ func (o *operator) replaceDirectories(m *Agent, bare bool, volumes ...string) {
 	o.programs.mu.Unlock()
 	o.repair(m)
 	o.pause(120)
+	for _, t := range o.find(func(t dataset) bool { return slices.Contains(volumes, t.name) }) {
+		o.shows("status", t.name)
+		o.update(t.datasetKey, func(t *dataset) { t.wiped, t.backedUp, t.reported = true, true, true })
+	}
 }
 
 func TestVolumesThatAreBothGoneComeBackOnOneNode(t *testing.T) {
