@@ -467,7 +467,7 @@ func TestMatching(t *testing.T) {
 		}
 	}
 	got := fmt.Sprint(blocks("x\n```hcl\na\n```\ny\n```console m1\n$ b\nc\n```\n"))
-	if got != "[{hcl a\n []} {console $ b\nc\n [m1]}]" {
+	if got != "[{hcl a\n} {console $ b\nc\n}]" {
 		t.Errorf("blocks: %q", got)
 	}
 }

@@ -99,7 +99,7 @@ func TestVolumeMove(t *testing.T) {
 
 	f.says(1, "is not lost", "volume", "release", "dbdata")
 	n2.end(t, syscall.SIGKILL)
-	f.comesToSay(generous, "cube volume release -node n2 dbdata", "task", "status", "db")
+	f.comesToSay(generous, "cube node recover n2", "task", "status", "db")
 	f.says(0, ", down)", "volume", "list")
 	f.says(0, "on node n1", "volume", "create", "other") // n1 is the only node that is up
 	f.says(1, "would start without its data", "volume", "release", "dbdata")
