@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"path"
 	"strings"
@@ -45,12 +46,16 @@ func (s *Site) serveDocs(w http.ResponseWriter, r *http.Request) {
 		s.serveFile(w, r, file)
 		return
 	}
+	isPlain := r.URL.Path == indexURL || path.Ext(r.URL.Path) == ".md"
+	if isPlain && s.servePlain(w, r) {
+		return
+	}
 	d, err := s.docs()
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
-	// Also accept URLs that end in the file extension or a slash.
+	// Also accept URLs that end in a slash, or in the extension of a page that has no Markdown of its own.
 	canonical := strings.TrimSuffix(strings.TrimSuffix(r.URL.Path, "/"), ".md")
 	p := d.byURL[canonical]
 	switch {
@@ -65,6 +70,28 @@ func (s *Site) serveDocs(w http.ResponseWriter, r *http.Request) {
 	default:
 		s.servePage(w, r, d, "article", view{Title: p.Title, Page: p})
 	}
+}
+
+// servePlain serves llms.txt or a page's Markdown, and returns false if the request is for something else.
+func (s *Site) servePlain(w http.ResponseWriter, r *http.Request) bool {
+	file, err := s.resources.get(r.URL.Path, func() (*resource, error) {
+		text, found := plainFile(r.URL.Path)
+		if !found {
+			return nil, fs.ErrNotExist
+		}
+		return newResource(r.URL.Path, []byte(text), compress([]byte(text))), nil
+	})
+	if err == nil {
+		file.ServeHTTP(w, r)
+	}
+	return err == nil
+}
+
+func plainFile(urlPath string) (text string, found bool) {
+	if urlPath == indexURL {
+		return Index(), true
+	}
+	return Markdown(strings.TrimSuffix(strings.TrimPrefix(urlPath, "/docs/"), ".md"))
 }
 
 func (s *Site) serveSearch(w http.ResponseWriter, r *http.Request, d *documentation) {

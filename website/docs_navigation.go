@@ -26,6 +26,7 @@ func navigation() []group {
 			{"scheduled-jobs", "Run a cron job", "Run batch jobs on a schedule, on demand or as an array."},
 			{"logs", "Logs", "Find what an instance printed last week, or send its output to a log service."},
 			{"ci", "Deploy from CI", "Copy a pipeline, and give each of your branches a preview."},
+			{"coding-agents", "Coding agents", "How a coding agent writes, plans and runs a task file."},
 			{"autoscaling", "Autoscaling", "Scale tasks by load or on a schedule."},
 			{"examples", "Run real applications", "Copy task files for Django, WordPress, etcd, Patroni and Redis."},
 			{"converting", "From Nomad or Traefik", "Convert the files that you already have."},

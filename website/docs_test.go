@@ -170,7 +170,8 @@ func TestVisitorsCostLittle(t *testing.T) {
 func TestDocsPaths(t *testing.T) {
 	s := New(false)
 	for path, want := range map[string]int{
-		"/": 302, "/docs/": 200, "/docs/nodes.md": 302, "/docs/nodes/": 302, "/docs/gone": 404,
+		"/": 302, "/docs/": 200, "/docs/nodes.md": 200, "/docs/nodes/": 302, "/docs/gone": 404,
+		"/docs/gone.md": 404, "/docs/nodes.html.md": 404, "/docs/commands/task-run.md": 302, "/llms.txt": 200,
 		"/docs/assets/pages.html": 404, "/docs/assets/tokens.css": 200,
 		"/docs/search?q=" + strings.Repeat("a", maxQueryBytes+1): 400,
 	} {

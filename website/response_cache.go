@@ -113,6 +113,8 @@ func contentType(name string) string {
 		return "text/javascript; charset=utf-8"
 	case ".txt":
 		return "text/plain; charset=utf-8"
+	case ".md":
+		return "text/markdown; charset=utf-8"
 	case ".json":
 		return "application/json"
 	case ".svg":

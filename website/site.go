@@ -1,5 +1,6 @@
 // Package website serves the web UI at /ui/ and the documentation at /docs from files that are built into the binary.
 // Everything here is public: it contains no data from the cluster, so nobody needs a token to read it.
+// For coding agents, /llms.txt lists the pages, and each is also served as Markdown.
 //
 // The documentation's source is the Markdown in docs/, and its HTML, CSS and JavaScript are in layout/.
 // The UI's source is in ui/. Its build output in dist/ is committed, so building Cube only requires Go.
@@ -35,7 +36,9 @@ func New(ui bool) *Site {
 }
 
 // Serves reports whether path belongs to the site rather than to the API.
-func Serves(path string) bool { return path == "/" || IsUI(path) || isUnder(path, "/docs") }
+func Serves(path string) bool {
+	return path == "/" || path == indexURL || IsUI(path) || isUnder(path, "/docs")
+}
 
 // IsUI reports whether path belongs to the web UI. Unlike the documentation, the UI handles tokens.
 func IsUI(path string) bool { return isUnder(path, "/ui") }

@@ -169,6 +169,7 @@ func TestWebsiteNeedsNoToken(t *testing.T) {
 	}
 	for url, want := range map[string]string{
 		"http://s1/": "302", "http://s1/uix": "401", "http://s1/v1/jobs": "401", "http://evil.test/ui/": "403",
+		"http://s1/llms.txt": "200", "http://s1/docs/nodes.md": "200", "http://evil.test/llms.txt": "403",
 	} {
 		if got := send(followerWithWebsite(false), overTCP, "GET", url); got[:3] != want {
 			t.Errorf("%s: got %.200s, want %s", url, got, want)
@@ -184,6 +185,7 @@ func TestUIRequiresTLSBeyondLoopback(t *testing.T) {
 	}
 	for url, want := range map[string]string{
 		"https://10.0.0.1/ui/": "200", "http://10.0.0.1/docs/nodes": "200", "http://10.0.0.1/v1/jobs": "400",
+		"http://10.0.0.1/llms.txt": "200",
 	} {
 		if got := send(h, overTCP, "GET", url); got[:3] != want {
 			t.Errorf("%s: got %.200s, want %s", url, got, want)
