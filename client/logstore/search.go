@@ -29,6 +29,8 @@ type search struct {
 	pattern      *pattern
 	since, until string     // see api.FormatLogTime
 	idle         []*scanner // kept for reuse, because a cron job has thousands of small files
+	// The lines of all nodes wait for this one's, so a driver that hangs must not hold up the search.
+	driver logmerge.Patience
 }
 
 // scanner has the memory for reading one log.
@@ -178,7 +180,9 @@ func (x *search) read(ctx context.Context, s *section, out *matcher) error {
 
 // readLive reads the lines that follow a file. If those have moved to the store meanwhile, it returns their files.
 func (x *search) readLive(ctx context.Context, c *Container, last *file, out *matcher) ([]*file, error) {
-	log, err := c.open(ctx, x.store.positionAfter(last), true)
+	limited := *c
+	limited.Records = func(ctx context.Context) (io.ReadCloser, error) { return x.driver.Open(ctx, c.Records) }
+	log, err := limited.open(ctx, x.store.positionAfter(last), true)
 	if err == nil {
 		defer log.Close()
 	}

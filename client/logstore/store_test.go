@@ -14,9 +14,11 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cube/api"
+	"cube/api/logmerge"
 	"cube/internal/protocol/rpc"
 )
 
@@ -110,6 +112,27 @@ func TestEachLineIsFoundOnce(t *testing.T) {
 	piece := strings.Repeat("x", api.MaxSearchLine/16)
 	add(t, s, container("long", 0, strings.Repeat("1+"+piece+"\n", 16)+"1 end\n"))
 	expect(t, s, "long", strings.Repeat(piece, 16)+",end", "")
+}
+
+func TestSearchWaitsOnceForADriverThatHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := New(t.TempDir(), Limits{})
+		add(t, s, container("web", 1, "1 stored\n"))
+		var live []Container
+		for run := range 3 {
+			c := container("web", 2+run, "")
+			c.Records = func(ctx context.Context) (io.ReadCloser, error) {
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}
+			live = append(live, c)
+		}
+		begun := time.Now()
+		expect(t, s, "web", "stored", "no answer for 5s", live...)
+		if took := time.Since(begun); took != logmerge.MaxSilence {
+			t.Errorf("the search took %s", took)
+		}
+	})
 }
 
 func TestLossesAreReported(t *testing.T) {

@@ -28,9 +28,9 @@ const (
 	// The server allows one search for each memoryPerSearch of the machine's memory. A tail takes up to 16 MiB, here
 	// and on each node.
 	memoryPerSearch = 512 << 20
-	maxNotices      = 20               // from one node
-	answerWait      = 15 * time.Second // until a node confirms that it is searching
-	lineWait        = 2 * time.Minute  // for a node's next line, during which the other nodes' lines wait too
+	maxNotices      = 20                  // from one node
+	answerWait      = logmerge.MaxSilence // until a node confirms that it is searching
+	lineWait        = 2 * time.Minute     // for a node's next line, during which the other nodes' lines wait too
 )
 
 // Service implements api.LogSearcher. It is safe for concurrent use.
