@@ -96,7 +96,7 @@ func refusesBadArguments(u user) {
 
 		"task explain web/db":          `job "web" has no task "db". Available tasks: web`,
 		"task explain -node n9 web":    `no node matches "n9"`,
-		"task explain":                 "missing argument: this command requires <name>",
+		"task explain":                 "no job was named",
 		"task explain nobody":          `job "nobody" not found`,
 		"task explain -eval 62 web":    "-eval cannot be combined",
 		"task explain -evals -node n1": "-evals cannot be combined",

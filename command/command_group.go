@@ -14,7 +14,6 @@ type commandGroup struct {
 	synopsis    string
 	description string
 	example     string
-	subcommands []string
 }
 
 // Summary implements cli.Runner.
@@ -36,6 +35,6 @@ func (n *commandGroup) Help() string {
 // Execute implements cli.Runner. It reports args[0] as unknown, because valid subcommands are dispatched directly and a
 // bare `cube task` is treated as `cube task -help`.
 func (n *commandGroup) Execute(args []string) int {
-	unknownCommand(n.meta, n.name+" ", args, n.subcommands)
+	unknownCommand(n.meta, n.name+" ", args)
 	return cli.ExitError
 }

@@ -45,6 +45,10 @@ func allCommands(m *cli.Meta) map[string]cli.Runner {
 		if strings.HasPrefix(c.Name, "volume ") {
 			explainSharedOnError(c)
 		}
+		if c.JobArg {
+			findJobArgument(c)
+		}
+		c.Hint = guesser{all}.hintFor(c.Name)
 		all[c.Name] = c
 		if verb, ok := strings.CutPrefix(c.Name, "task "); ok && slices.Contains(commonCommands(), verb) {
 			short := *c
@@ -54,7 +58,6 @@ func allCommands(m *cli.Meta) map[string]cli.Runner {
 		}
 	}
 	for _, n := range commandGroups(m) {
-		n.subcommands = subcommands(all, n.name+" ")
 		all[n.name] = n
 	}
 	return all
@@ -93,7 +96,7 @@ func leafCommands(m *cli.Meta) []*cli.Command {
 		newUI(m), newOperatorNetwork(m), newSettingsApply(m), newSettingsShow(m),
 		newOperatorDoctor(m), newOperatorAlerts(m), newOperatorDashboard(m),
 		newInstall(m), newAgentReload(m), newAgentTakeOver(m),
-		newVersion(m),
+		newVersion(m), newDocs(m),
 	)
 }
 
@@ -148,7 +151,7 @@ it fails, or when a newer version is submitted.`,
 			description: `
 A task runs one or more instances of an image or command. A task file defines one or more tasks. Each task belongs to
 a job, which is named after the task by default. The <name> argument is a job name, or job/task to select a single
-task.`,
+task. In a project's directory, a task's name is enough.`,
 			example: `
 $ cube task init
 $ cube task run web.hcl

@@ -14,7 +14,7 @@ func newDeploymentList(m *cli.Meta) *cli.Command {
 	var read cli.ReadFlags
 	return &cli.Command{
 		Meta: m, Name: "deployment list", Args: "[job]", Max: 1, Predict: cli.PredictJobs,
-		JobArg:   true,
+		JobArg: true, Scope: cli.WholeJob,
 		Synopsis: "List deployments",
 		Description: `
 Lists deployments for all jobs or a single job, newest first. Cube keeps the last ten deployments of each job.`,

@@ -11,13 +11,13 @@ import (
 func newDeploymentStatus(m *cli.Meta) *cli.Command {
 	var read cli.ReadFlags
 	return &cli.Command{
-		Meta: m, Name: "deployment status", Args: "<deployment>", Min: 1, Max: 1, Predict: cli.PredictJobs,
-		JobArg:   true,
+		Meta: m, Name: "deployment status", Args: "[deployment]", Max: 1, Predict: cli.PredictJobs,
+		JobArg: true, Scope: cli.WholeJob, DefaultsToProject: true,
 		Synopsis: "Show a deployment",
 		Description: `
 Shows the progress of a deployment for each task, what it is waiting for, and when it times out.
 
-<deployment> is a deployment ID or ID prefix. Use a job name to select the job's latest deployment.`,
+[deployment] is a deployment ID or ID prefix. Use a job name to select the job's latest deployment.`,
 		Example: "$ cube deployment status web",
 		Flags:   read.Declare,
 		Run: cli.ReadAndShow(&read, "reading deployment %q",

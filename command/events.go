@@ -93,7 +93,7 @@ $ cube events -since 4711 -json`,
 			if request.Job == "" {
 				request.Namespace = s.Flags.Namespace
 			} else {
-				request.Job, err = s.Qualify(request.Job)
+				request.Job, err = findJob(ctx, s, request.Job)
 				if err != nil {
 					return err
 				}

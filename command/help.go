@@ -21,7 +21,7 @@ func helpSections() []helpSection {
 		{"See what is happening", []string{"cluster", "top", "events", "alloc", "service"}},
 		{"Manage machines", []string{"install", "agent", "node", "server", "settings", "rebalance", "sim", "operator"}},
 		{"Control access", []string{"login", "logout", "access", "token", "namespace", "audit"}},
-		{"This installation", []string{"version", "uninstall"}},
+		{"This installation", []string{"docs", "version", "uninstall"}},
 	}
 }
 
@@ -32,6 +32,7 @@ func topHelp(commands map[string]cli.Runner) string {
 	for _, section := range helpSections() {
 		writeGroup(&b, section.title, section.commands, commands)
 	}
+	b.WriteString("\nIf you are a coding agent, first run 'cube docs coding-agents'.\n")
 	return b.String()
 }
 

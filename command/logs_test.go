@@ -12,11 +12,12 @@ import (
 
 	"cube/api"
 	"cube/api/logmerge"
+	"cube/internal/lib/signal"
 )
 
 func TestLogs(t *testing.T) {
 	withScenarios(t, 1, logsOfSeveralInstances, followEndsWithTheJob, sinceIncludesReplacedInstances,
-		logsWithUnreachableNode)
+		logsWithUnreachableNode, logsOfSeveralNames)
 }
 
 func logsOfSeveralInstances(u user) {
@@ -90,6 +91,96 @@ func logsWithUnreachableNode(u user) {
 	u.showsOnly("web[0] | out 1\n")
 	if n := strings.Count(u.stderr.String(), "\n"); n != 1 {
 		u.t.Errorf("following says %q", &u.stderr)
+	}
+}
+
+func logsOfSeveralNames(u user) {
+	lines := "config { lines = 1 }"
+	u.runs(0, hclBlock(`job "shop"`, fakeTask("cart", lines), fakeTask("pay", lines)))
+	u.runs(0, fakeTask("blog", lines))
+	for _, flags := range []string{"", "-since 1h", "-grep out"} {
+		u.types(0, strings.Fields("logs -stdout blog shop/pay "+flags)...)
+		if got := strings.ReplaceAll(u.stdout.String(), " ", ""); got != "shop/pay[0]|out1\nblog[0]|out1\n" {
+			u.t.Errorf("with %q: got\n%s", flags, &u.stdout)
+		}
+		u.types(0, strings.Fields("logs -stdout shop/pay shop blog shop/cart blog "+flags)...)
+		if n := strings.Count(u.stdout.String(), "\n"); n != 3 {
+			u.t.Errorf("with %q, names that overlap show %d lines:\n%s", flags, n, &u.stdout)
+		}
+	}
+	u.types(0, "logs", "-grep", "out", "-tail", "1", "blog", "shop")
+	u.showsOnly("blog[0] | out 1\n")
+	u.refuses(1, map[string]string{"logs blog nope": `job "nope" not found`})
+
+	defer u.after(time.Second, func(other user) { other.types(0, "stop", "blog") })()
+	defer u.after(20*time.Second, func(other user) { other.types(0, "stop", "shop") })()
+	u.takes(20, 22, func() { u.types(0, "logs", "-f", "blog", "shop/pay") })
+	u.shows("blog[0] ", "shop/pay[0] ")
+	u.neverShows("cart")
+}
+
+// slowLog is a log that takes its time, like a node that hangs until the caller gives up.
+type slowLog struct {
+	ctx   context.Context
+	pause time.Duration // before each line
+	lines []string
+}
+
+func (l *slowLog) Read(b []byte) (int, error) {
+	if len(l.lines) == 0 {
+		return 0, io.EOF
+	}
+	if !signal.Pause(l.ctx, l.pause) {
+		return 0, l.ctx.Err()
+	}
+	n := copy(b, l.lines[0])
+	l.lines = l.lines[1:]
+	return n, nil
+}
+
+func TestLogsDoNotWaitForANodeThatHangs(t *testing.T) {
+	const others, late = "web[0] | a\n", "web[1] | late\n"
+	const gaveUp = "node n2 has sent no answer for 5s. To wait for it, add -f\n"
+	for name, c := range map[string]struct {
+		flags           string
+		toOpen, perLine time.Duration
+		code            int
+		shows, says     string
+		seconds         int
+	}{
+		"before it answers": {toOpen: time.Hour, code: 1, shows: others, says: gaveUp, seconds: 5},
+		"within the log":    {perLine: time.Hour, code: 1, shows: others, says: gaveUp, seconds: 5},
+		"slow is not dead": {toOpen: 4 * time.Second, perLine: 4 * time.Second, shows: others + late + late,
+			seconds: 12},
+		"following": {flags: "-f", toOpen: time.Minute, shows: others + late + late, seconds: 120,
+			says: "web[1]: node n2 has sent no answer for 5s, still waiting\n"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withSample(t, func(t *testing.T, s *sample, _ *terminal) {
+				loggingWeb(s, loggedAt(1, "a"))
+				far := s.place(s.jobs[0].Job, "web", 1, s.addNode("n2", nil), nowRunning)
+				logs := func(ctx context.Context, id string, r api.LogRequest) (io.ReadCloser, error) {
+					if id != far {
+						return s.Logs(ctx, id, r)
+					}
+					if !signal.Pause(ctx, c.toOpen) {
+						return nil, ctx.Err()
+					}
+					lines := []string{loggedAt(2, "late"), loggedAt(3, "late")}
+					return io.NopCloser(&slowLog{ctx, c.perLine, lines}), nil
+				}
+				p := newTerminal(t, onLogs{s, logs})
+				time.AfterFunc(2*time.Minute, p.interrupt)
+				time.AfterFunc(4*time.Second, func() { p.showsOnly(others) })
+				begun := time.Now()
+				p.cube(c.code, strings.Fields("logs web "+c.flags)...)
+				p.showsOnly(c.shows)
+				p.complains(c.says)
+				if took := time.Since(begun); int(took.Seconds()) != c.seconds {
+					t.Errorf("it took %s, want %d seconds", took, c.seconds)
+				}
+			})
+		})
 	}
 }
 

@@ -66,8 +66,12 @@ func Run(m *cli.Meta, args []string) int {
 	switch {
 	case m.Getenv("COMP_LINE") != "": // Ignore the arguments that Bash passes during completion.
 		printCompletions(m, commands)
+	case line.name != "" && c == nil && line.misplaced != "": // The name may be that flag's value.
+		fmt.Fprintf(m.Stderr, "Error: flags must come after the command: move %s\nFor help, run 'cube -h'\n",
+			cli.Printable(line.misplaced))
+		return cli.ExitError
 	case line.name != "" && c == nil:
-		unknownCommand(m, "", append([]string{line.name}, line.args...), subcommands(commands, ""))
+		unknownCommand(m, "", append([]string{line.name}, line.args...))
 		return cli.ExitError
 	case line.version:
 		fmt.Fprintln(m.Stdout, "Cube "+m.Version)

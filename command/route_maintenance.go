@@ -1,7 +1,6 @@
 package command
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -16,6 +15,7 @@ import (
 	"cube/command/cli"
 	"cube/command/project"
 	"cube/command/show"
+	"cube/command/submit"
 	"cube/command/wait"
 	"cube/internal/lib/signal"
 )
@@ -28,8 +28,8 @@ func newRouteMaintenance(m *cli.Meta) *cli.Command {
 		Predict:  cli.PredictRoutes,
 		Synopsis: "Show a maintenance page instead of a site",
 		Description: `
-Makes the edge nodes answer all requests for a host with a maintenance page and status 503. With a job's name instead of
-a host, it applies to all of that job's routes.
+Makes the edge nodes answer all requests for a host with a maintenance page and status 503. With a job or a task instead
+of a host, it applies to the hosts of all its routes.
 
 The instances keep running, and other tasks can still reach them. Maintenance lasts until you turn it off, even if you
 deploy or stop the job.`,
@@ -161,25 +161,29 @@ func sitesOf(routes []*api.RouteView) (sites []site) {
 // that matches it, which serves other sites too.
 func siteRoutes(ctx context.Context, s *cli.Session, c api.Cluster, name string) ([]*api.RouteView, error) {
 	target := routeArgument(name)
-	if target.Path != "" {
+	isHost := strings.Contains(name, ".") || strings.Contains(name, "://")
+	if isHost && target.Path != "" {
 		return nil, fmt.Errorf("this command applies to a whole host or job: remove %.80q", target.Path)
 	}
 	routes, err := cli.QueryList(ctx, s, &cli.ReadFlags{}, c, api.CapRead, c.ListRoutes)
-	job := api.QualifiedName(cmp.Or(s.Flags.Namespace, api.DefaultNamespace), name)
-	if strings.Contains(name, ":") {
-		job = api.QualifiedName(api.SplitName(name))
+	if err != nil {
+		return nil, err
 	}
-	routes = slices.DeleteFunc(routes, func(v *api.RouteView) bool {
-		if v.Route == nil || v.UI {
-			return true
-		}
-		if v.Job == job {
-			return false
-		}
-		return v.Route.Host != target.Host || !s.InNamespace(v.Job)
-	})
-	if err == nil && len(routes) == 0 {
-		err = fmt.Errorf("no route has the host or job %.80q. To list all routes, run 'cube route'", name)
+	routes = slices.DeleteFunc(routes, func(v *api.RouteView) bool { return v.Route == nil || v.UI })
+	selects := func(v *api.RouteView) bool {
+		return v.Route.Host == target.Host && target.Path == "" && s.InNamespace(v.Job)
 	}
-	return routes, err
+	if !isHost && !slices.ContainsFunc(routes, selects) {
+		t, err := submit.FindTarget(ctx, s, name, cli.JobOrTask)
+		if err != nil {
+			return nil, err
+		}
+		job, task := cli.SplitName(t.Name)
+		selects = func(v *api.RouteView) bool { return v.Job == job && (task == "" || v.Task == task) }
+	}
+	routes = slices.DeleteFunc(routes, func(v *api.RouteView) bool { return !selects(v) })
+	if len(routes) == 0 {
+		return nil, fmt.Errorf("no route has the host or job %.80q. To list all routes, run 'cube route'", name)
+	}
+	return routes, nil
 }

@@ -11,7 +11,8 @@ import (
 func newRoutePaths(m *cli.Meta) *cli.Command {
 	var read cli.ReadFlags
 	return &cli.Command{
-		Meta: m, Name: "route paths", Args: "<job>", Min: 1, Max: 1, Predict: cli.PredictJobs, JobArg: true,
+		Meta: m, Name: "route paths", Args: "[job]", Max: 1, Predict: cli.PredictJobs, JobArg: true,
+		Scope: cli.WholeJob, DefaultsToProject: true,
 		Synopsis: "Show a job's slowest and most failing paths",
 		Description: `
 Ranks the paths that visitors have asked for in the last 30 to 60 minutes. There is nothing to turn on. Times are

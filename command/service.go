@@ -11,6 +11,7 @@ import (
 	"cube/api"
 	"cube/command/cli"
 	"cube/command/show"
+	"cube/command/submit"
 	"cube/fsm"
 )
 
@@ -53,9 +54,14 @@ $ cube service db.shop.cube.internal`,
 }
 
 // parseServiceArg accepts a job, job/task or DNS name. The task is empty if the argument only names a job.
-func parseServiceArg(s *cli.Session, arg string) (job, task string, err error) {
+func parseServiceArg(ctx context.Context, s *cli.Session, arg string) (job, task string, err error) {
 	if arg == "" {
 		return "", "", errors.New("the name must not be empty")
+	}
+	if !strings.Contains(arg, ".") {
+		t, err := submit.FindTarget(ctx, s, arg, cli.JobOrTask)
+		job, task = cli.SplitName(t.Name)
+		return job, task, err
 	}
 	name := strings.TrimSuffix(api.CanonicalHost(arg), "."+api.Zone)
 	target, ok := fsm.ParseServiceName(name)
@@ -70,7 +76,7 @@ func parseServiceArg(s *cli.Session, arg string) (job, task string, err error) {
 
 func findServices(ctx context.Context, s *cli.Session, read *cli.ReadFlags, c api.Cluster,
 	arg string) ([]*api.ServiceView, error) {
-	job, task, err := parseServiceArg(s, arg)
+	job, task, err := parseServiceArg(ctx, s, arg)
 	if err != nil {
 		return nil, err
 	}

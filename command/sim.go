@@ -118,11 +118,11 @@ func parseSimArgs(ctx context.Context, s *cli.Session, variables *submit.Inputs,
 				return r, fmt.Errorf("invalid scale %.80q: use a name and a count from 0 to %d, such as web=12", arg,
 					api.MaxTaskInstances)
 			}
-			job, task := cli.SplitName(arg[:at])
-			job, err = s.Qualify(job)
+			t, err := submit.FindTarget(ctx, s, arg[:at], cli.OneTask)
 			if err != nil {
 				return r, err
 			}
+			job, task := cli.SplitName(t.Name)
 			what.Scale = &api.ScaleAssumption{Job: job, Task: task, Count: count}
 		case "run":
 			project, err := submit.Read(ctx, s, variables, submit.NamedSource(arg))

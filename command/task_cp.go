@@ -57,7 +57,7 @@ $ cube task cp ./uploads shop/web:/data`,
 			if err != nil {
 				return err
 			}
-			t, err := submit.FindTarget(ctx, s, cluster, c.name, submit.PreferTask)
+			t, err := submit.FindTarget(ctx, s, c.name, cli.OneTask)
 			if err != nil {
 				return err
 			}

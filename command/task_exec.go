@@ -39,7 +39,7 @@ func newTaskExec(m *cli.Meta) *cli.Command {
 		Meta: m, Name: "task exec", Args: "<name> -- <command> [<argument> ...]", Min: 1, Max: -1,
 		Predict:   cli.PredictJobs,
 		ErrorCode: exitExec, ReadsInput: true,
-		JobArg:   true,
+		JobArg: true, Scope: cli.OneTask,
 		Synopsis: "Run a command in an instance",
 		Description: `
 Runs a command in a running instance, with the instance's environment, working directory and user. Cube's options go
@@ -107,13 +107,9 @@ $ cube task exec -i shop/db -- psql < dump.sql`,
 			if err != nil {
 				return err
 			}
-			t, err := submit.FindTarget(ctx, s, cluster, s.TypedName, submit.PreferTask)
+			a, err := execTarget(ctx, s, cluster, args[0], &o, command)
 			if err != nil {
-				return err
-			}
-			a, err := execTarget(ctx, s, cluster, t, &o, command)
-			if err != nil {
-				return cli.Failed(err, "running a command in %q", t.Name)
+				return cli.Failed(err, "running a command in %q", args[0])
 			}
 			code, err := execInInstance(ctx, s, cluster, a, &o, command)
 			if err != nil {
@@ -155,11 +151,11 @@ func (o *execFlags) check(command []string) error {
 }
 
 // execTarget returns the allocation to run the command in. It also sets the flags that others imply.
-func execTarget(ctx context.Context, s *cli.Session, cluster api.Cluster, t submit.Target, o *execFlags,
+func execTarget(ctx context.Context, s *cli.Session, cluster api.Cluster, name string, o *execFlags,
 	command []string) (*api.Allocation, error) {
 	_, stdinIsTerminal := cli.TerminalOf(s.Stdin)
 	choseStreams := o.stdin || o.tty
-	interactive := o.fresh || (t.Local && !choseStreams)
+	interactive := o.fresh || (s.InProject && !choseStreams)
 	if o.both {
 		o.stdin = true
 		o.tty = true
@@ -173,23 +169,23 @@ func execTarget(ctx context.Context, s *cli.Session, cluster api.Cluster, t subm
 	}
 	switch {
 	case !o.fresh:
-		return instanceFor(ctx, s, cluster, t.Name, o.instance, ". To run the command in a new container, add -fresh")
+		return instanceFor(ctx, s, cluster, name, o.instance, ". To run the command in a new container, add -fresh")
 	case o.tty && !stdinIsTerminal: // Find out before an instance is stopped.
 		return nil, errNoTerminal()
 	}
-	return freshTarget(ctx, s, cluster, t, o, command)
+	return freshTarget(ctx, s, cluster, name, o, command)
 }
 
-func freshTarget(ctx context.Context, s *cli.Session, cluster api.Cluster, t submit.Target, o *execFlags,
+func freshTarget(ctx context.Context, s *cli.Session, cluster api.Cluster, name string, o *execFlags,
 	command []string) (*api.Allocation, error) {
-	job, task := cli.SplitName(t.Name)
+	job, task := cli.SplitName(name)
 	status, _, err := cluster.Job(ctx, job, api.Query{})
 	if err != nil {
 		return nil, err
 	}
 	if o.release {
 		o.asArgs = true
-		return openConsole(ctx, s, cluster, t.Name, o)
+		return openConsole(ctx, s, cluster, name, o)
 	}
 	o.asArgs = status.Job.AutoVolumes && o.entrypoint == ""
 	if len(command) == 0 && !o.asArgs {
@@ -200,7 +196,7 @@ func freshTarget(ctx context.Context, s *cli.Session, cluster api.Cluster, t sub
 	if besideService && len(command) == 0 && len(own.WrittenHostPaths()) > 0 {
 		return nil, errors.New("the service's program would run twice on the same files: name a command, or add -write")
 	}
-	return openConsole(ctx, s, cluster, t.Name, o)
+	return openConsole(ctx, s, cluster, name, o)
 }
 
 // execInInstance runs the command and connects its streams. It restores the terminal before it returns.

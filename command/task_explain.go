@@ -12,6 +12,7 @@ import (
 	"cube/api/wording"
 	"cube/command/cli"
 	"cube/command/show"
+	"cube/command/submit"
 )
 
 // maxListedNodes is the maximum number of nodes to list individually. Above this limit, nodes are grouped by the
@@ -32,7 +33,8 @@ If no node qualifies, shows what the closest match is missing. Also shows why ea
 placed. If there are many nodes, they are grouped by reason. To check one node in detail, use -node.
 
 Scores reflect the current state of the cluster, not its state at placement time. For that, see the evaluations: the
-scheduler records one whenever a change affects a job. A blocked evaluation waits until there is enough capacity.`,
+scheduler records one whenever a change affects a job. A blocked evaluation waits until there is enough capacity.` +
+			submit.InProjectHelp + " The default is the directory's job.",
 		Example: `
 $ cube task explain web
 $ cube task explain -node n2 web
@@ -59,10 +61,14 @@ $ cube task explain -eval 6265b573`,
 				return errors.New("-evals cannot be combined with -node")
 			case evaluations:
 				return listEvaluations(ctx, s, &read, args)
-			case len(args) == 0:
-				return errors.New("missing argument: this command requires <name>, -evals or -eval")
 			case read.Stale:
 				return errors.New("-stale requires -evals or -eval")
+			case len(args) == 0:
+				t, err := submit.FindTarget(ctx, s, "", cli.JobOrTask)
+				if err != nil {
+					return err
+				}
+				args = []string{t.Name}
 			}
 			return explainJob(ctx, s, &read, args[0], node)
 		},

@@ -20,8 +20,8 @@ func newTaskHistory(m *cli.Meta) *cli.Command {
 	var diff bool
 	var version string
 	return &cli.Command{
-		Meta: m, Name: "task history", Args: "<name>", Min: 1, Max: 1, Predict: cli.PredictJobs,
-		JobArg:   true,
+		Meta: m, Name: "task history", Args: "[name]", Max: 1, Predict: cli.PredictJobs,
+		JobArg: true, Scope: cli.WholeJob, DefaultsToProject: true,
 		Synopsis: "Show a job's version history",
 		Description: `
 Lists the versions of a job, newest first, with their tags, when and by whom they were submitted, and where they came

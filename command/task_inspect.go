@@ -16,8 +16,8 @@ func newTaskInspect(m *cli.Meta) *cli.Command {
 	var read cli.ReadFlags
 	var version string
 	return &cli.Command{
-		Meta: m, Name: "task inspect", Args: "<name>", Min: 1, Max: 1, Predict: cli.PredictJobs,
-		JobArg:   true,
+		Meta: m, Name: "task inspect", Args: "[name]", Max: 1, Predict: cli.PredictJobs,
+		JobArg: true, Scope: cli.WholeJob, DefaultsToProject: true,
 		Synopsis: "Print a job's task file",
 		Description: `
 Prints a job's task file exactly as it was submitted. Any variables that were set and any later scaling are reported

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"cube/api"
@@ -22,21 +22,22 @@ func newTaskLogs(m *cli.Meta) *cli.Command {
 	var release bool
 	var allocation string
 	return &cli.Command{
-		Meta: m, Name: "task logs", Args: "[name]", Max: 1, Predict: cli.PredictJobs,
-		JobArg:   true,
-		Synopsis: "Show a task's logs",
+		Meta: m, Name: "task logs", Args: "[name ...]", Max: -1, Predict: cli.PredictJobs,
+		Namespaced: true,
+		Synopsis:   "Show a task's logs",
 		Description: `
-Shows logs from all instances of a job or a single task (job/task). Each line is prefixed with the instance name, and
-the lines are sorted by time. For a periodic or parameterized job, shows the latest run.
+Shows logs from all instances of one or more jobs or tasks (job/task). Each line is prefixed with the instance name,
+and the lines are sorted by time. For a periodic or parameterized job, shows the latest run.
 
 With -since, -until or -grep, the command searches all that the nodes have kept, for a week by default. That includes
 replaced instances and earlier runs. If lines are missing, it says so on standard error.
 
 With -f, the command follows the logs until the job ends. It picks up new instances and reconnects if a server or an
-agent fails. If an instance's logs cannot be read, the command prints an error and continues with the other instances.
-In that case it exits with 1, unless -f is set.` + submit.InProjectHelp + " The default is the directory's job.",
+agent fails. If an instance's logs cannot be read, or its node doesn't answer for 5 seconds, the command says so and
+continues with the other instances. In that case it exits with 1, unless -f is set.` + submit.InProjectHelp + " The default is the directory's job.",
 		Example: `
 $ cube task logs web -f -tail 20
+$ cube task logs -f web worker
 $ cube task logs web -since 10m -stderr
 $ cube task logs web -grep 'timeout|refused' -since 2d -until 1d
 $ cube task logs web -grep Traceback -C 20 -tail 1
@@ -73,85 +74,107 @@ $ cube task logs -alloc 3afe8858`,
 			if allocation != "" {
 				return allocationLogs(ctx, s, cluster, allocation, request)
 			}
-			t, err := submit.FindTarget(ctx, s, cluster, s.TypedName, submit.PreferJob)
+			targets, err := findLogTargets(ctx, s, cluster, args, release)
 			if err != nil {
 				return err
 			}
-			job, task := cli.SplitName(t.Name)
-			if release {
-				job, err = show.LatestRelease(ctx, cluster, job, task)
-				if err != nil {
-					return cli.Failed(err, "reading logs for %q", t.Name)
-				}
-			}
-			out := &logPrinter{Session: s, job: job, follow: o.follow, escape: s.IsTerminal(),
+			out := &logPrinter{Session: s, several: len(targets) > 1, follow: o.follow, escape: s.IsTerminal(),
 				timestamps: o.timestamps, json: o.json, prefixes: map[string]string{}}
 			if o.searches() {
-				err = searchLogs(ctx, cluster, search, task, instance, out)
+				if instance >= 0 {
+					search.Slot = &instance
+				}
+				err = searchLogs(ctx, cluster, targets, search, out)
 			} else {
-				err = streamLogs(ctx, cluster, logmerge.Request{LogRequest: request, Job: job, Task: task,
-					Instance: instance, RetryOutages: true, HintName: s.HintName, Now: s.Now}, o.grep, out)
+				err = streamLogs(ctx, cluster, targets, logmerge.Request{LogRequest: request, Instance: instance,
+					RetryOutages: true, HintName: s.HintName, Now: s.Now}, o.grep, out)
 			}
-			return logsOutcome(ctx, err, t.Name)
+			return logsOutcome(ctx, err, targets)
 		},
 	}
 }
 
-func logsOutcome(ctx context.Context, err error, name string) error {
+// logTarget is a job, or one of its tasks, whose logs are shown.
+type logTarget struct {
+	name      string // for messages
+	job, task string // With -release, job is the release step's.
+}
+
+// covers reports whether t has all lines of other.
+func (t logTarget) covers(other logTarget) bool {
+	return t.job == other.job && (t.task == "" || t.task == other.task)
+}
+
+// findLogTargets returns at least one target. They don't overlap, so that no line is shown twice.
+func findLogTargets(ctx context.Context, s *cli.Session, cluster api.Cluster, names []string,
+	release bool) (targets []logTarget, _ error) {
+	if len(names) == 0 {
+		names = []string{""}
+	}
+	for _, name := range names {
+		found, err := submit.FindTarget(ctx, s, name, cli.JobOrTask)
+		if err != nil {
+			return nil, err
+		}
+		t := logTarget{name: found.Name}
+		t.job, t.task = cli.SplitName(found.Name)
+		if release {
+			t.job, err = show.LatestRelease(ctx, cluster, t.job, t.task)
+			if err != nil {
+				return nil, cli.Failed(err, "reading logs for %q", t.name)
+			}
+		}
+		if !slices.ContainsFunc(targets, func(other logTarget) bool { return other.covers(t) }) {
+			targets = append(slices.DeleteFunc(targets, t.covers), t)
+		}
+	}
+	return targets, nil
+}
+
+func logsOutcome(ctx context.Context, err error, targets []logTarget) error {
 	switch {
 	case err == nil || ctx.Err() != nil: // Ctrl-C is the normal way to stop following
 		return nil
 	case errors.Is(err, logmerge.ErrIncomplete):
 		return cli.ExitCode(cli.ExitError)
 	}
-	return cli.Failed(err, "reading logs for %q", name)
+	var names []string
+	for _, t := range targets {
+		names = append(names, strconv.Quote(t.name))
+	}
+	return cli.Failed(err, "reading logs for %s", strings.Join(names, ", "))
 }
 
 // streamLogs prints the logs of the instances that the servers still know.
-func streamLogs(ctx context.Context, cluster api.Cluster, r logmerge.Request, grep string, out *logPrinter) error {
-	reader, err := logmerge.Open(ctx, cluster, r)
-	if err == nil && grep != "" {
+func streamLogs(ctx context.Context, cluster api.Cluster, targets []logTarget, r logmerge.Request, grep string,
+	out *logPrinter) (err error) {
+	if grep != "" {
 		out.grep, err = regexp.Compile(grep)
-	}
-	if err != nil {
-		return err
+		if err != nil {
+			return err
+		}
 	}
 	hasEnded := func(a *api.Allocation) bool {
 		return a.Restarts > 0 || (a.Phase.Terminal() && !a.FinishedAt.Before(r.Since))
 	}
 	longTail := r.Tail < 0 || r.Tail > defaultLogTail
-	if longTail && slices.ContainsFunc(reader.Instances(), hasEnded) {
-		out.Notify(logmerge.Notice{Kind: logmerge.NoticeArchived,
-			Message: "Only a search has all lines of the containers that have ended"})
-	}
-	out.alignNames(reader.Instances())
-	return reader.Run(ctx, out)
-}
-
-// searchLogs prints the lines that a search finds. Notices about missing lines come last, so that they stay visible.
-func searchLogs(ctx context.Context, cluster api.Cluster, q api.LogSearch, task string, slot int,
-	out *logPrinter) (err error) {
-	q.Task = task
-	if slot >= 0 {
-		q.Slot = &slot
-	}
-	entries, err := cluster.SearchLogs(ctx, out.job, q)
-	if err != nil {
-		return err
-	}
-	var notices strings.Builder
-	for e := range entries {
-		if e.Notice == string(logmerge.NoticeFailed) {
-			err = logmerge.ErrIncomplete
-		}
-		if e.Notice != "" {
-			notices.WriteString("Warning: " + cli.Printable(e.Message) + "\n")
-			continue
-		}
-		if err := out.entry(e); err != nil {
+	var readers []*logmerge.Reader
+	var incomplete []string // jobs
+	for _, t := range targets {
+		r.Job, r.Task = t.job, t.task
+		reader, err := logmerge.Open(ctx, cluster, r)
+		if err != nil {
 			return err
 		}
+		if longTail && slices.ContainsFunc(reader.Instances(), hasEnded) && !slices.Contains(incomplete, t.job) {
+			incomplete = append(incomplete, t.job)
+		}
+		out.alignNames(reader.Instances())
+		readers = append(readers, reader)
 	}
-	fmt.Fprint(out.Stderr, notices.String())
-	return err
+	for _, job := range incomplete {
+		out.Notify(logmerge.Notice{Kind: logmerge.NoticeArchived, Job: job,
+			Message: "Only a search has all lines of the containers that have ended"})
+	}
+	return logmerge.Run(ctx, out, readers...)
 }

@@ -26,8 +26,11 @@ func allocationLogs(ctx context.Context, s *cli.Session, cluster api.Cluster, id
 	if err != nil {
 		return cli.Failed(err, "reading logs for allocation %q", id)
 	}
-	out := &logmerge.Follower{Source: cluster, ID: id, Name: id, Request: request, To: to,
-		Notify: (&logPrinter{Session: s, job: a.Job}).Notify}
+	out := &logmerge.Follower{Source: cluster, ID: id, Name: id, Node: a.NodeName, Request: request, To: to,
+		Notify: func(n logmerge.Notice) {
+			n.Job = a.Job
+			(&logPrinter{Session: s}).Notify(n)
+		}}
 	if request.Follow {
 		err = out.Follow(ctx)
 	} else {

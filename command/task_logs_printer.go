@@ -18,7 +18,7 @@ import (
 // logPrinter prints log lines to standard output and notices to standard error.
 type logPrinter struct {
 	*cli.Session
-	job        string
+	several    bool // the user has named more than one job or task
 	follow     bool
 	escape     bool // escape control characters, except color codes
 	timestamps bool
@@ -87,12 +87,19 @@ func (p *logPrinter) Notify(n logmerge.Notice) {
 		if p.follow {
 			return
 		}
+		if p.several {
+			n.Message = strings.TrimSuffix(n.Job+"/"+n.Task, "/") + ": " + n.Message
+		}
+	case logmerge.NoticeFailed:
+		if n.Silent {
+			hint = ". To wait for it, add -f"
+		}
 	case logmerge.NoticeLatestRun:
-		hint = fmt.Sprintf(". To see all runs, run 'cube task status %s'", p.HintName(p.job))
+		hint = fmt.Sprintf(". To see all runs, run 'cube task status %s'", p.HintName(n.Job))
 	case logmerge.NoticeArchived:
-		hint = fmt.Sprintf(". To search, run 'cube logs %s -since 7d'", p.HintName(p.job))
+		hint = fmt.Sprintf(". To search, run 'cube logs %s -since 7d'", p.HintName(n.Job))
 	case logmerge.NoticeGap:
-		hint = fmt.Sprintf(". A search may find them: run 'cube logs %s -since 7d'", p.HintName(p.job))
+		hint = fmt.Sprintf(". A search may find them: run 'cube logs %s -since 7d'", p.HintName(n.Job))
 	case logmerge.NoticeLimit:
 		hint = ". Use -instance to select a different instance"
 	case logmerge.NoticeLost:

@@ -23,7 +23,7 @@ func newTaskPortForward(m *cli.Meta) *cli.Command {
 	instance := -1
 	return &cli.Command{
 		Meta: m, Name: "task port-forward", Args: "<name> [[<local port>:]<port>]", Min: 1, Max: 2,
-		Predict: cli.PredictJobs, JobArg: true,
+		Predict: cli.PredictJobs, JobArg: true, Scope: cli.OneTask,
 		Synopsis: "Forward a local port to a task",
 		Description: `
 Forwards TCP connections from this machine to a running instance, until you press Ctrl-C. The traffic goes through a

@@ -18,8 +18,8 @@ func newTaskRestart(m *cli.Meta) *cli.Command {
 	return &cli.Command{
 		Meta: m, Name: "task restart", Args: "[name]", Max: 1, Predict: cli.PredictJobs,
 		MayLoseData: true,
-		JobArg:      true,
-		Synopsis:    "Restart a job",
+		JobArg:      true, Scope: cli.Interrupting, DefaultsToProject: true,
+		Synopsis: "Restart a job",
 		Description: `
 Performs a rolling restart of a job, replacing its instances according to each task's update block. If a new instance
 does not become healthy, the restart stops and the remaining instances keep running. Instances that failed permanently
@@ -45,16 +45,15 @@ $ cube task restart -instance 0 -instance 2 shop/cart`,
 			if err != nil {
 				return err
 			}
-			t, err := submit.ConfirmTarget(ctx, s, cluster, "restart", yes)
-			if err != nil {
+			if err := submit.ConfirmUnnamedJob(ctx, s, cluster, "restart", args[0], yes); err != nil {
 				return err
 			}
-			if t.Local {
+			if s.InProject {
 				fmt.Fprintln(s.Stderr, "A restart uses the files of the last run. To deploy edits or start what is stopped, use 'cube run"+s.RepeatNamespace()+"'")
 			}
-			job, task := cli.SplitName(t.Name)
+			job, task := cli.SplitName(args[0])
 			request := api.RestartRequest{Task: task, Instances: instances, CheckIndex: o.Check.Index}
-			return wait.ChangeJob(ctx, s, &o, "restarting", t.Name,
+			return wait.ChangeJob(ctx, s, &o, "restarting", args[0],
 				func(ctx context.Context, c api.Cluster, w api.WriteMeta) (*api.Registered, error) {
 					return c.RestartJob(ctx, job, request, w)
 				})

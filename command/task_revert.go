@@ -19,8 +19,8 @@ func newTaskRevert(m *cli.Meta) *cli.Command {
 	return &cli.Command{
 		Meta: m, Name: "task revert", Args: "<name> [version]", Min: 1, Max: 2, Predict: cli.PredictJobs,
 		MayLoseData: true,
-		JobArg:      true,
-		Synopsis:    "Revert a job to an earlier version",
+		JobArg:      true, Scope: cli.WholeJob,
+		Synopsis: "Revert a job to an earlier version",
 		Description: `
 Undoes a run: the job goes back to an earlier version, together with the other jobs that were changed with it. A job
 that has changed again since, or that the run created, stays and is named. The command first prints what it changes.

@@ -12,8 +12,8 @@ import (
 func newTaskRuns(m *cli.Meta) *cli.Command {
 	var read cli.ReadFlags
 	return &cli.Command{
-		Meta: m, Name: "task runs", Args: "<name>", Min: 1, Max: 1, Predict: cli.PredictJobs,
-		JobArg:   true,
+		Meta: m, Name: "task runs", Args: "[name]", Max: 1, Predict: cli.PredictJobs,
+		JobArg: true, Scope: cli.WholeJob, DefaultsToProject: true,
 		Synopsis: "List the runs of a job, with their results",
 		Description: `
 Lists the runs of a parameterized or periodic job, newest first: where each ran, how it ended, or what it is waiting

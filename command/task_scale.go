@@ -18,7 +18,7 @@ func newTaskScale(m *cli.Meta) *cli.Command {
 	return &cli.Command{
 		Meta: m, Name: "task scale", Args: "<name> <count>", Min: 1, Max: 2, Predict: cli.PredictJobs,
 		MayLoseData: true,
-		JobArg:      true,
+		Namespaced:  true,
 		Synopsis:    "Change a task's instance count",
 		Description: `
 Changes a task's instance count. The remaining instances are not restarted. If the job has multiple tasks, use
@@ -34,7 +34,7 @@ $ cube task scale shop/cart 3
 $ cube task scale worker=2`,
 		Flags: o.Declare,
 		Run: func(ctx context.Context, s *cli.Session, args []string) error {
-			name, number := s.TypedName, args[len(args)-1]
+			name, number := args[0], args[len(args)-1]
 			if len(args) == 1 {
 				equals := strings.LastIndex(name, "=")
 				name, number = name[:max(equals, 0)], name[equals+1:]
@@ -46,11 +46,7 @@ $ cube task scale worker=2`,
 			if !ok {
 				return fmt.Errorf("count must be between 0 and %d, got %.40q", api.MaxTaskInstances, number)
 			}
-			cluster, err := s.Cluster()
-			if err != nil {
-				return err
-			}
-			t, err := submit.FindTarget(ctx, s, cluster, name, submit.PreferTask)
+			t, err := submit.FindTarget(ctx, s, name, cli.OneTask)
 			if err != nil {
 				return err
 			}

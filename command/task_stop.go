@@ -18,8 +18,8 @@ func newTaskStop(m *cli.Meta) *cli.Command {
 	return &cli.Command{
 		Meta: m, Name: "task stop", Args: "[name]", Max: 1, Predict: cli.PredictJobs,
 		MayLoseData: true,
-		JobArg:      true,
-		Synopsis:    "Stop a job",
+		JobArg:      true, Scope: cli.Interrupting, DefaultsToProject: true,
+		Synopsis: "Stop a job",
 		Description: `
 Stops all instances of a job. The job and its version history are kept, and 'cube task run' starts it again. With
 -purge, the job is deleted once all its instances have stopped. The runs of a periodic or parameterized job continue
@@ -42,11 +42,10 @@ some instances did not stop in time.` + submit.InProjectHelp +
 			if err != nil {
 				return err
 			}
-			t, err := submit.ConfirmTarget(ctx, s, cluster, "stop", yes)
-			if err != nil {
+			if err := submit.ConfirmUnnamedJob(ctx, s, cluster, "stop", args[0], yes); err != nil {
 				return err
 			}
-			name, task := cli.SplitName(t.Name)
+			name, task := cli.SplitName(args[0])
 			if task != "" && !isOnlyTask(ctx, cluster, name, task) {
 				return stopTask(ctx, s, cluster, o, name, task)
 			}

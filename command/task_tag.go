@@ -14,7 +14,7 @@ func newTaskTag(m *cli.Meta) *cli.Command {
 	var remove bool
 	return &cli.Command{
 		Meta: m, Name: "task tag", Args: "<name> <version> <tag>", Min: 2, Max: 3, Predict: cli.PredictJobs,
-		JobArg:   true,
+		JobArg: true, Scope: cli.WholeJob,
 		Synopsis: "Tag a job version",
 		Description: `
 Tags a job version, for example as stable. Tagged versions are kept, and you can use the tag with 'cube task revert'.

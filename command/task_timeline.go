@@ -15,8 +15,8 @@ func newTaskTimeline(m *cli.Meta) *cli.Command {
 	var read cli.ReadFlags
 	var last int
 	return &cli.Command{
-		Meta: m, Name: "task timeline", Args: "<name>", Min: 1, Max: 1, Predict: cli.PredictJobs,
-		JobArg:   true,
+		Meta: m, Name: "task timeline", Args: "[name]", Max: 1, Predict: cli.PredictJobs,
+		JobArg: true, DefaultsToProject: true,
 		Synopsis: "Show what happened to a job, and why",
 		Description: `
 Shows a job's history, oldest first: new versions and who submitted them, where and why instances were placed,

@@ -43,7 +43,7 @@ $ cube top -job web`,
 			if err != nil {
 				return err
 			}
-			o.job, err = s.Qualify(o.job)
+			o.job, err = findJob(ctx, s, o.job)
 			if err != nil {
 				return err
 			}

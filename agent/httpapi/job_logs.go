@@ -51,7 +51,8 @@ func (h *handler) jobLogs(service logmerge.Source) http.HandlerFunc {
 		w.Header().Set("Content-Type", "application/x-ndjson")
 		out := &jobLogWriter{lines: json.NewEncoder(w), control: http.NewResponseController(w), until: until}
 		out.lines.SetEscapeHTML(false)
-		if err := reader.Run(r.Context(), out); err != nil && !errors.Is(err, logmerge.ErrIncomplete) {
+		err = logmerge.Run(r.Context(), out, reader)
+		if err != nil && !errors.Is(err, logmerge.ErrIncomplete) {
 			code := api.CodeOf(err)
 			if code == api.CodeInternal && r.Context().Err() != nil {
 				code = api.CodeUnavailable // the server is shutting down

@@ -1,7 +1,9 @@
 package logmerge
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -18,6 +20,7 @@ type Follower struct {
 	Source  Source
 	ID      string // ID of the allocation
 	Name    string // instance name, such as web[0]
+	Node    string // name of the instance's node
 	Request api.LogRequest
 	To      io.Writer
 	Notify  func(Notice)
@@ -25,17 +28,19 @@ type Follower struct {
 	// resume returns the request to send after reconnecting and reports whether the stream can continue without losing
 	// any lines. If the function is nil, the stream resumes at the end of the log.
 	resume       func(r api.LogRequest) (next api.LogRequest, lossless bool)
-	endReported  bool // true once the instance's exit has been reported
-	receivedData bool // true if the last connection received any data
-	interrupted  bool // true from the time an interruption is reported until the stream reconnects
+	patience     *Patience // shared with the other followers of the node; may be nil
+	endReported  bool      // true once the instance's exit has been reported
+	receivedData bool      // true if the last connection received any data
+	interrupted  bool      // true from the time an interruption is reported until the stream reconnects
 }
 
 // Copy streams the logs over a single connection. It returns transient errors as streamErr and all others as err.
+// Unless it follows, it gives up on a node that hangs, with ErrSilent.
 func (f *Follower) Copy(ctx context.Context) (streamErr, err error) {
-	body, err := f.Source.Logs(ctx, f.ID, f.Request)
+	body, err := f.open(ctx)
 	if err != nil {
-		if api.IsTransient(err) {
-			return err, nil
+		if api.IsTransient(err) || errors.Is(err, ErrSilent) {
+			return f.blameNode(err), nil
 		}
 		return nil, err
 	}
@@ -48,9 +53,33 @@ func (f *Follower) Copy(ctx context.Context) (streamErr, err error) {
 	n, err := copyLog(f.To, in, f.notifyGap)
 	f.receivedData = n > 0
 	if in.err != nil {
-		return in.err, nil
+		return f.blameNode(in.err), nil
 	}
 	return nil, err
+}
+
+func (f *Follower) open(ctx context.Context) (io.ReadCloser, error) {
+	open := func(ctx context.Context) (io.ReadCloser, error) { return f.Source.Logs(ctx, f.ID, f.Request) }
+	if !f.Request.Follow {
+		return cmp.Or(f.patience, &Patience{}).Open(ctx, open)
+	}
+	// Whoever follows has time, so a slow node only gets a warning. Once the log is open, silence is normal.
+	stop := new(Patience).onSilence(func() bool { return true }, func() {
+		if !f.interrupted {
+			f.interrupted = true
+			f.notify(NoticeInterrupted, "%s: %s, still waiting", f.Name, f.blameNode(ErrSilent))
+		}
+	})
+	defer stop()
+	return open(ctx)
+}
+
+// blameNode adds the node's name to ErrSilent.
+func (f *Follower) blameNode(err error) error {
+	if errors.Is(err, ErrSilent) {
+		return fmt.Errorf("node %s has sent %w", f.Node, err)
+	}
+	return err
 }
 
 // Follow streams the logs until the instance exits. It reconnects if the stream is interrupted, for example because a

@@ -5,6 +5,9 @@ type Notice struct {
 	Kind     NoticeKind
 	ID, Name string // the affected instance, if any
 	Message  string // may contain control characters from a node
+	// Job and Task are those of the Request. They tell the notices of several readers apart.
+	Job, Task string
+	Silent    bool // the notice is NoticeFailed because the node did not answer in time
 }
 
 // NoticeKind identifies a notice. The values are part of the HTTP API.

@@ -1,6 +1,7 @@
 package logmerge
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -63,27 +64,34 @@ type Request struct {
 type Reader struct {
 	source  Source
 	request Request // For a periodic or parameterized job, request.Job is its latest run.
+	job     string  // the job that was asked for
 	isChild bool
 	initial *api.JobStatus
-	index   uint64 // index of the initial status
 
-	// The fields below are set by Run and only accessed by its goroutine.
-	merger      *merger
-	attached    map[string]bool // allocations whose logs are being shown
-	limitWarned bool            // true once NoticeLimit has been sent
+	// Only Run uses these fields, and then the goroutine that looks for later instances.
+	index       uint64               // of the latest status
+	attached    map[string]bool      // allocations whose logs are being shown
+	nodes       map[string]*Patience // by name
+	limitWarned bool                 // true once NoticeLimit has been sent
 
+	ended atomic.Int32 // number of followed streams that have ended
+	*run
+}
+
+// run is what the readers of one call of Run share.
+type run struct {
+	out     Output
+	merger  *merger
 	streams sync.WaitGroup
-	ended   atomic.Int32 // number of followed streams that have ended
-	missing atomic.Int32 // number of instances whose logs could not be read
-
-	out   Output
-	abort context.CancelCauseFunc // ends all streams and makes Run return the cause
+	missing atomic.Int32            // number of instances whose logs could not be read
+	abort   context.CancelCauseFunc // ends all streams and makes Run return the cause
 }
 
 // Open looks up the instances. It returns CodeNotFound if the job, task or instance doesn't exist.
 func Open(ctx context.Context, source Source, request Request) (*Reader, error) {
 	request.Timestamps = true // Timestamps are needed to sort the lines.
-	r := &Reader{source: source, request: request, attached: map[string]bool{}}
+	r := &Reader{source: source, request: request, job: request.Job, attached: map[string]bool{},
+		nodes: map[string]*Patience{}}
 	var err error
 	r.initial, r.index, err = r.status(ctx, 0)
 	if err == nil && r.initial.Job.Launches() {
@@ -116,69 +124,90 @@ func (r *Reader) latestChild(ctx context.Context, parent *api.JobStatus) (*api.J
 // Instances returns the instances that matched the request when the reader was opened. It must not be called after Run.
 func (r *Reader) Instances() []*api.Allocation { return r.initial.Allocations }
 
-// Run writes the logs to out. When following, it returns once the job has finished. It must only be called once.
-func (r *Reader) Run(ctx context.Context, out Output) error {
-	r.out = out
-	if r.isChild {
-		out.Notify(Notice{Kind: NoticeLatestRun, Message: "Showing the latest run, " + r.request.Job})
+// Run merges the logs of one or more readers, and writes them to out. The readers must all follow, or none. When
+// following, it returns once all jobs have finished. A reader must only run once.
+func Run(ctx context.Context, out Output, readers ...*Reader) error {
+	follow := readers[0].request.Follow
+	caller := ctx
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	shared := &run{out: out, merger: newMerger(out, mergeTimeout, readers[0].request.Now), abort: abort}
+	if follow {
+		shared.merger.maxDelay = followDelay
 	}
-	r.merger = newMerger(out, mergeTimeout, r.request.Now)
-	if r.request.Follow {
-		r.merger.maxDelay = followDelay
+	// The merger starts once it has all streams. Otherwise, it would write the first job's lines before the others'.
+	for _, r := range readers {
+		r.run = shared
+		r.start(ctx)
 	}
-	ctx, r.abort = context.WithCancelCause(ctx)
-	defer r.abort(nil)
 	written := make(chan error, 1)
 	go func() {
-		written <- r.merger.run(ctx)
-		r.abort(nil)
+		written <- shared.merger.run(ctx)
+		abort(nil)
 	}()
-	status := r.initial
-	r.initial = nil // Avoid keeping a large job's status in memory for the lifetime of the stream.
-	var err error
-	if r.request.Follow {
-		err = r.followAll(ctx, status)
-	} else {
-		r.showOnce(ctx, status)
-	}
-	if err != nil {
-		r.abort(err)
-	}
-	r.streams.Wait()
-	r.merger.finish()
-	err = errors.Join(<-written, err)
+	shared.streams.Wait()
+	shared.merger.finish()
+	err := cmp.Or(<-written, caller.Err())
 	if cause := context.Cause(ctx); cause != nil && !errors.Is(cause, context.Canceled) {
 		return cause
 	}
 	if err != nil {
 		return err
 	}
-	if !r.request.Follow && r.missing.Load() > 0 {
+	if !follow && shared.missing.Load() > 0 {
 		return ErrIncomplete
 	}
 	return nil
 }
 
-// followAll streams logs from all instances, including any that start later, until the job finishes.
-func (r *Reader) followAll(ctx context.Context, status *api.JobStatus) error {
-	request, index := r.request.LogRequest, r.index
-	for first := true; ; first = false {
-		allocs := allocsToFollow(r.selectAllocs(status), request.Part)
-		allocs = append(allocs, r.endedSince(status)...)
-		r.attach(ctx, allocs, request, r.follow)
-		if first {
-			r.notifyIfEmpty()
+// start attaches the instances that Open has found, and starts looking for later ones if the reader follows.
+func (r *Reader) start(ctx context.Context) {
+	if r.isChild {
+		r.notify(Notice{Kind: NoticeLatestRun, Message: "Showing the latest run, " + r.request.Job})
+	}
+	status := r.initial
+	r.initial = nil // Avoid keeping a large job's status in memory for the lifetime of the stream.
+	if !r.request.Follow {
+		r.showOnce(ctx, status)
+		return
+	}
+	r.followCurrent(ctx, status, r.request.LogRequest)
+	r.notifyIfEmpty()
+	if jobFinished(status) {
+		return
+	}
+	r.streams.Go(func() {
+		if err := r.followLater(ctx); err != nil {
+			r.abort(err)
 		}
-		if jobFinished(status) {
-			return nil
-		}
-		request.Tail = -1 // show the full log for instances that start later
-		var err error
-		status, index, err = r.next(ctx, index)
+	})
+}
+
+func (r *Reader) followCurrent(ctx context.Context, status *api.JobStatus, request api.LogRequest) {
+	allocs := allocsToFollow(r.selectAllocs(status), request.Part)
+	r.attach(ctx, append(allocs, r.endedSince(status)...), request, r.follow)
+}
+
+// followLater streams the whole logs of the instances that start later, until the job finishes.
+func (r *Reader) followLater(ctx context.Context) error {
+	request := r.request.LogRequest
+	request.Tail = -1
+	for {
+		status, index, err := r.next(ctx, r.index)
 		if err != nil {
 			return err
 		}
+		r.index = index
+		r.followCurrent(ctx, status, request)
+		if jobFinished(status) {
+			return nil
+		}
 	}
+}
+
+func (r *Reader) notify(n Notice) {
+	n.Job, n.Task = r.job, r.request.Task
+	r.out.Notify(n)
 }
 
 // showOnce shows the logs without following them.
@@ -199,7 +228,7 @@ func (r *Reader) showOnce(ctx context.Context, status *api.JobStatus) {
 
 func (r *Reader) notifyIfEmpty() {
 	if len(r.attached) == 0 {
-		r.out.Notify(Notice{Kind: NoticeNoInstances, Message: "No instance has logs: none has started yet, or its node was removed"})
+		r.notify(Notice{Kind: NoticeNoInstances, Message: "No instance has logs: none has started yet, or its node was removed"})
 	}
 }
 
@@ -216,7 +245,7 @@ func (r *Reader) attach(ctx context.Context, allocs []*api.Allocation, request a
 		}
 		if len(r.attached)-int(r.ended.Load()) >= MaxInstances {
 			if !r.limitWarned {
-				r.out.Notify(Notice{Kind: NoticeLimit,
+				r.notify(Notice{Kind: NoticeLimit,
 					Message: fmt.Sprintf("Showing only the first %d instances", MaxInstances)})
 			}
 			r.limitWarned = true
@@ -228,8 +257,11 @@ func (r *Reader) attach(ctx context.Context, allocs []*api.Allocation, request a
 			timestampLength := len(api.AppendLogTime(nil, time.Unix(1, 0)))
 			to.Limit = r.request.MaxLine + timestampLength
 		}
-		f := &Follower{Source: r.source, ID: a.ID, Name: a.Name, Request: request, To: to, Notify: r.out.Notify,
-			resume: to.resume}
+		if r.nodes[a.NodeName] == nil {
+			r.nodes[a.NodeName] = &Patience{}
+		}
+		f := &Follower{Source: r.source, ID: a.ID, Name: a.Name, Node: a.NodeName, Request: request, To: to,
+			Notify: r.notify, resume: to.resume, patience: r.nodes[a.NodeName]}
 		to.gap = f.notifyGap
 		f.notify(NoticeAttached, "%s (%.8s) on %s", a.Name, a.ID, a.NodeName)
 		r.streams.Go(func() {
@@ -249,7 +281,7 @@ func (r *Reader) next(ctx context.Context, index uint64) (*api.JobStatus, uint64
 			return status, newIndex, err
 		}
 		if !warned && api.IsOutage(err) {
-			r.out.Notify(Notice{Kind: NoticeOutage, Message: "Servers unreachable, retrying: " + err.Error()})
+			r.notify(Notice{Kind: NoticeOutage, Message: "Servers unreachable, retrying: " + err.Error()})
 		}
 		if !signal.Pause(ctx, retryPause) {
 			return nil, 0, ctx.Err()
@@ -307,5 +339,6 @@ func (r *Reader) reportMissing(ctx context.Context, a *api.Allocation, f *Follow
 		return
 	}
 	r.missing.Add(1)
-	f.notify(NoticeFailed, "Error reading logs for %s (%.8s): %s", a.Name, a.ID, err)
+	r.notify(Notice{Kind: NoticeFailed, ID: a.ID, Name: a.Name, Silent: errors.Is(err, ErrSilent),
+		Message: fmt.Sprintf("Error reading logs for %s (%.8s): %s", a.Name, a.ID, err)})
 }

@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/posener/complete"
@@ -33,8 +34,12 @@ type Command struct {
 	Example     string // usage example, printed verbatim in the help text
 	Offline     bool   // Offline commands don't contact an agent, so they have no -address flag.
 	Namespaced  bool   // The command accepts -namespace and CUBE_NAMESPACE.
-	JobArg      bool   // Like Namespaced, but also adds the namespace to the first argument.
-	SecretArg   bool   // Like JobArg, but the argument is the name of a secret or certificate.
+	SecretArg   bool   // Like Namespaced, but also adds the namespace to the first argument, a secret or certificate.
+	// JobArg is like SecretArg for a job or a task. Package command also looks it up in the directory's project.
+	JobArg bool
+	Scope  Scope // of that argument
+	// DefaultsToProject makes the directory's job the first argument if there is none.
+	DefaultsToProject bool
 	// MayLoseData and ReplacesCopy add the flags for api.Consent.
 	MayLoseData, ReplacesCopy bool
 	// ReadsInput is set for commands that read files or standard input. A blocked read can't be canceled, so these
@@ -45,6 +50,9 @@ type Command struct {
 	Flags     func(*flag.FlagSet)
 	Run       func(ctx context.Context, s *Session, args []string) error
 	Predict   func(*Meta) complete.Predictor // provides shell completion for arguments
+	// Hint returns a sentence for a user who has typed another tool's command, or "". It is called after a failure,
+	// with the flag that was refused, if any, and the arguments before it. It may be nil.
+	Hint func(ctx context.Context, s *Session, refusedFlag string, args []string) string
 }
 
 // Summary implements Runner.
@@ -53,12 +61,17 @@ func (c *Command) Summary() string { return c.Synopsis }
 // Execute implements Runner. It parses the arguments, runs the command, prints any error and returns the exit code.
 func (c *Command) Execute(args []string) int {
 	s := &Session{Meta: c.Meta, errorCode: cmp.Or(c.ErrorCode, ExitError)}
-	positional, err := c.parse(&s.Flags, args)
+	typed, err := c.parse(s, args)
 	if err == nil {
-		err = c.applyNamespace(s, positional)
+		err = c.checkArguments(typed)
+	}
+	positional := slices.Clone(typed)
+	if err == nil {
+		err = c.qualifyArgument(s, positional)
 	}
 	if err != nil {
-		fmt.Fprintf(c.Meta.Stderr, "Error: %s\nFor help, run 'cube %s -h'\n", Printable(err.Error()), c.Name)
+		fmt.Fprintf(c.Meta.Stderr, "Error: %s\nFor help, run 'cube %s -h'\n", Printable(c.usageError(s, typed, err)),
+			c.Name)
 		return s.errorCode
 	}
 	s.Style = s.Meta.styleFor(s.Flags.noColor)
@@ -71,9 +84,42 @@ func (c *Command) Execute(args []string) int {
 	err = c.Run(ctx, s, positional)
 	if err == nil {
 		s.updateLoginServers(ctx)
+		return ExitOK
 	}
-	return s.Report(err)
+	code := s.Report(err)
+	var isResult ExitCode
+	if errors.As(err, &isResult) || ctx.Err() != nil {
+		return code
+	}
+	if hint := c.hint(s, "", typed); hint != "" {
+		fmt.Fprintln(s.Stderr, Printable(hint))
+	}
+	return code
 }
+
+// usageError describes a mistake in the command line, and what the user may have meant.
+func (c *Command) usageError(s *Session, args []string, err error) string {
+	refused := &flagError{}
+	errors.As(err, &refused)
+	hint := c.hint(s, refused.name, args)
+	if hint == "" && refused.nearest != "" {
+		hint = "Did you mean -" + refused.nearest + "?"
+	}
+	if hint == "" {
+		return err.Error()
+	}
+	return err.Error() + ". " + hint
+}
+
+func (c *Command) hint(s *Session, refusedFlag string, args []string) string {
+	if c.Hint == nil {
+		return ""
+	}
+	return c.Hint(c.Meta.Context, s, refusedFlag, args)
+}
+
+// HasFlag reports whether the command accepts a flag.
+func (c *Command) HasFlag(name string) bool { return c.flagSet(new(GeneralFlags)).Lookup(name) != nil }
 
 func (c *Command) flagSet(g *GeneralFlags) *flag.FlagSet {
 	f := flag.NewFlagSet(c.Name, flag.ContinueOnError)
@@ -89,26 +135,32 @@ func (c *Command) flagSet(g *GeneralFlags) *flag.FlagSet {
 	return f
 }
 
-func (c *Command) parse(g *GeneralFlags, args []string) ([]string, error) {
-	f := c.flagSet(g)
-	takesCommand := strings.Contains(c.Args, "-- ")
-	flags, positional, err := reorder(f, args, takesCommand)
+// parse sets the flags and the namespace, and returns the other arguments.
+func (c *Command) parse(s *Session, args []string) ([]string, error) {
+	f := c.flagSet(&s.Flags)
+	flags, positional, err := reorder(f, args, c.takesCommand())
 	if err != nil {
+		return positional, err
+	}
+	if err := setFlags(f, flags); err != nil {
 		return nil, err
 	}
-	if err := f.Parse(flags); err != nil {
-		return nil, err
+	return positional, c.selectNamespace(s)
+}
+
+func (c *Command) takesCommand() bool { return strings.Contains(c.Args, "-- ") }
+
+func (c *Command) checkArguments(args []string) error {
+	if err := c.checkCount(len(args)); err != nil {
+		return err
 	}
-	if err := c.checkCount(len(positional)); err != nil {
-		return nil, err
-	}
-	for i, a := range positional {
-		commandArgument := takesCommand && i >= 2 // The first two are the target and the command's name.
+	for i, a := range args {
+		commandArgument := c.takesCommand() && i >= 2 // The first two are the target and the command's name.
 		if a == "" && !commandArgument {
-			return nil, errors.New("arguments must not be empty")
+			return errors.New("arguments must not be empty")
 		}
 	}
-	return positional, nil
+	return nil
 }
 
 // checkCount checks the number of arguments.

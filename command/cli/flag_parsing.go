@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"errors"
 	"flag"
 	"fmt"
 	"slices"
@@ -13,7 +12,8 @@ import (
 
 // reorder separates flags from positional arguments so that they can be interspersed. (Package flag stops parsing at
 // the first non-flag argument.) Negative numbers, "-" (standard input) and everything after "--" are treated as
-// positional. With takesCommand, so is everything from the second positional argument on.
+// positional. With takesCommand, so is everything from the second positional argument on. After an unknown flag,
+// rest has the arguments before it.
 func reorder(f *flag.FlagSet, args []string, takesCommand bool) (flags, rest []string, err error) {
 	for i := 0; i < len(args); i++ {
 		arg := args[i]
@@ -27,27 +27,58 @@ func reorder(f *flag.FlagSet, args []string, takesCommand bool) (flags, rest []s
 			rest = append(rest, arg)
 			continue
 		}
-		name, _, hasValue := strings.Cut(strings.TrimPrefix(arg[1:], "-"), "=")
+		name, hasValue := flagName(arg)
 		known := f.Lookup(name)
 		if known == nil {
 			if _, err := strconv.Atoi(name); err == nil { // a negative number
 				rest = append(rest, arg)
 				continue
 			}
-			return nil, nil, unknownFlag(f, name)
+			return nil, rest, unknownFlag(f, name)
 		}
 		flags = append(flags, arg)
 		if hasValue || isBool(known) {
 			continue
 		}
 		if i+1 == len(args) {
-			return nil, nil, fmt.Errorf("flag -%s requires a value", name)
+			return nil, nil, &flagError{name: name, problem: "flag -" + name + " requires a value"}
 		}
 		i++
 		flags = append(flags, args[i])
 	}
 	return flags, rest, nil
 }
+
+// setFlags parses the flags that reorder has returned. It takes one at a time, to know which one is refused.
+func setFlags(f *flag.FlagSet, flags []string) error {
+	for len(flags) > 0 {
+		name, hasValue := flagName(flags[0])
+		n := 2
+		if hasValue || isBool(f.Lookup(name)) {
+			n = 1
+		}
+		if err := f.Parse(flags[:n]); err != nil {
+			return &flagError{name: name, problem: err.Error()}
+		}
+		flags = flags[n:]
+	}
+	return nil
+}
+
+// flagName returns the name in -name, --name or -name=value.
+func flagName(arg string) (name string, hasValue bool) {
+	name, _, hasValue = strings.Cut(strings.TrimPrefix(arg[1:], "-"), "=")
+	return name, hasValue
+}
+
+// flagError is a flag that is unknown, or lacks a valid value.
+type flagError struct {
+	name    string
+	problem string
+	nearest string // a known flag with a similar name, or ""
+}
+
+func (e *flagError) Error() string { return e.problem }
 
 // checkNoTarget checks a command that the user has typed without -- in front. It refuses flags such as -namespace,
 // because the user may have meant them for Cube, to choose where the command runs.
@@ -68,15 +99,13 @@ func isBool(f *flag.Flag) bool {
 }
 
 func unknownFlag(f *flag.FlagSet, name string) error {
-	if name == "previous" && f.Lookup("since") != nil { // as in 'kubectl logs'
-		return errors.New("unknown flag -previous. To look further back, use -since, as in -since 1h")
+	e := &flagError{name: name, problem: "unknown flag -" + name}
+	if len(name) > 1 { // One letter is similar to every other.
+		var known []string
+		f.VisitAll(func(f *flag.Flag) { known = append(known, f.Name) })
+		e.nearest = Nearest(name, known)
 	}
-	var known []string
-	f.VisitAll(func(f *flag.Flag) { known = append(known, f.Name) })
-	if near := Nearest(name, known); near != "" {
-		return fmt.Errorf("unknown flag -%s. Did you mean -%s?", name, near)
-	}
-	return fmt.Errorf("unknown flag -%s", name)
+	return e
 }
 
 // Nearest returns the candidate most similar to the given word, or "" if there is no close match.

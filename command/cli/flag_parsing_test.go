@@ -22,7 +22,7 @@ func TestReorder(t *testing.T) {
 		{"-n -1 -", "-n -1", "-", ""},
 		{"-detach -- -web.hcl -timeout", "-detach", "-web.hcl -timeout", ""},
 		{"web.hcl -timeout", "", "", "flag -timeout requires a value"},
-		{"web.hcl -timout 3s", "", "", "unknown flag -timout. Did you mean -timeout?"},
+		{"web.hcl -timout 3s", "", "", "unknown flag -timout"},
 		{"web.hcl --frobnicate", "", "", "unknown flag -frobnicate"},
 	} {
 		f := flag.NewFlagSet("", flag.ContinueOnError)
@@ -40,7 +40,7 @@ func TestReorder(t *testing.T) {
 		if err != nil || strings.Join(flags, " ") != c.flags || strings.Join(rest, " ") != c.rest {
 			t.Errorf("%s: flags %q, rest %q, %v", c.line, flags, rest, err)
 		}
-		if err := f.Parse(flags); err != nil {
+		if err := setFlags(f, flags); err != nil {
 			t.Errorf("%s: %v", c.line, err)
 		}
 	}

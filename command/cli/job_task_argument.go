@@ -7,6 +7,17 @@ import (
 	"cube/api"
 )
 
+// Scope says what a command does with a job's name, and with a task's.
+type Scope int
+
+const (
+	JobOrTask Scope = iota // A name that both have means the job.
+	OneTask                // A name that both have means the task.
+	WholeJob               // A task stands for its job.
+	// Interrupting is like JobOrTask, but the user must choose if a Compose project and its service have the same name.
+	Interrupting
+)
+
 // SplitName splits "job/task". The task is empty if only a job is given.
 func SplitName(name string) (job, task string) {
 	job, task, _ = strings.Cut(name, "/")

@@ -10,8 +10,8 @@ import (
 // NamespaceVariable is the environment variable that selects a namespace if -namespace is not set.
 const NamespaceVariable = "CUBE_NAMESPACE"
 
-// applyNamespace determines the namespace for this invocation and adds it to the job argument, if there is one.
-func (c *Command) applyNamespace(s *Session, args []string) (err error) {
+// selectNamespace determines the namespace for this invocation.
+func (c *Command) selectNamespace(s *Session) error {
 	if !c.usesNamespace() {
 		return nil
 	}
@@ -22,8 +22,13 @@ func (c *Command) applyNamespace(s *Session, args []string) (err error) {
 	if err := api.CheckName(g.Namespace); g.Namespace != "" && err != nil {
 		return fmt.Errorf("%s %.80q %w", source, g.Namespace, err)
 	}
+	return nil
+}
+
+// qualifyArgument adds the namespace to the first argument, if that is a job or a secret.
+func (c *Command) qualifyArgument(s *Session, args []string) (err error) {
 	if c.SecretArg && len(args) > 0 {
-		args[0] = api.ResolveName(g.Namespace, args[0])
+		args[0] = api.ResolveName(s.Flags.Namespace, args[0])
 		return s.CheckNamespaceFlag(args[0])
 	}
 	if c.JobArg && len(args) > 0 {

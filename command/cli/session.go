@@ -14,6 +14,7 @@ type Session struct {
 	Flags     GeneralFlags
 	errorCode int       // exit code to use on error
 	TypedName string    // the first argument of a command with JobArg, without the namespace that was added
+	InProject bool      // that argument was found through the working directory
 	explainer Explainer // nil unless the command has called ExplainWith
 }
 

@@ -30,69 +30,117 @@ type Target struct {
 	Local bool // it was found through the working directory
 }
 
-// preference says what a name means if a job has several tasks, and one of them has its name.
-type preference int
-
-const (
-	PreferJob  preference = iota
-	PreferTask            // the command needs one
-	preferNone            // in a Compose project, the user must choose
-)
-
 // FindTarget returns what a user means by a name, which may be empty. In the directory of a project, it can be one of
 // its services.
-func FindTarget(ctx context.Context, s *cli.Session, cluster api.Cluster, typed string,
-	prefer preference) (Target, error) {
+func FindTarget(ctx context.Context, s *cli.Session, typed string, scope cli.Scope) (Target, error) {
 	if strings.HasSuffix(typed, "]") {
 		return Target{}, fmt.Errorf("%.80q is an instance, but this command takes a job or a task. With exec, logs, cp, port-forward and restart, choose the instance with -instance", typed)
 	}
-	name, err := s.Qualify(typed)
+	f := &finder{s: s, typed: typed, scope: scope}
+	t, err := f.find(ctx)
+	job, task := cli.SplitName(t.Name)
+	if err != nil || task == "" || scope != cli.WholeJob {
+		return t, err
+	}
+	t.Name = job
+	status, err := f.job(ctx, job)
+	if status == nil {
+		return t, err
+	}
+	if _, err := status.OnlyTask(task); err != nil {
+		return t, err
+	}
+	if len(status.Job.Tasks) > 1 {
+		fmt.Fprintf(s.Stderr, "This command applies to all of job %q, not only to its task %s\n", job, task)
+	}
+	return t, nil
+}
+
+// finder is one call of FindTarget. It only asks the cluster if the answer depends on it.
+type finder struct {
+	s     *cli.Session
+	typed string
+	scope cli.Scope
+
+	cluster api.Cluster // nil until it is needed
+	query   api.Query
+}
+
+func (f *finder) find(ctx context.Context) (Target, error) {
+	name, err := f.s.Qualify(f.typed)
 	if job, task := cli.SplitName(name); err == nil && task != "" {
 		return Target{Name: job + "/" + taskName(task)}, nil
 	}
-	if err != nil || strings.Contains(typed, ":") {
+	if err != nil || strings.Contains(f.typed, ":") {
 		return Target{Name: name}, err
 	}
-	p, err := readLocalProject(s)
+	p, err := readLocalProject(f.s)
 	switch {
-	case typed != "" && err != nil: // A broken file must not be in the way of other jobs.
+	case f.typed != "" && err != nil: // A broken file must not be in the way of other jobs.
 		return Target{Name: name}, nil
 	case err != nil:
 		return Target{}, fmt.Errorf("no job was named, and %w", err)
-	case typed == "" && len(p.jobs) > 1:
+	case f.typed == "" && len(p.jobs) > 1:
 		return Target{}, fmt.Errorf("this directory has several jobs: name one of %s", brief.List(p.jobs, 5))
-	}
-	deployed, err := p.deployed(ctx, s, cluster)
-	if typed == "" {
+	case f.typed == "":
+		_, err := f.deployed(ctx, p)
 		return Target{p.jobs[0], true}, err
 	}
-	own := api.ResolveName(s.Flags.Namespace, convert.JobName(typed))
-	if !slices.Contains(p.jobs, own) {
-		elsewhere := func(j *api.Job) bool { return !s.InNamespace(j.Name) }
-		return findService(ctx, cluster, slices.DeleteFunc(deployed, elsewhere), typed, name)
+	own := api.ResolveName(f.s.Flags.Namespace, convert.JobName(f.typed))
+	isOwn := slices.Contains(p.jobs, own)
+	if isOwn && (f.scope == cli.JobOrTask || f.scope == cli.WholeJob) {
+		return Target{own, p.composeDir != ""}, nil
 	}
-	both := func(j *api.Job) bool { return j.Name == own && len(j.Tasks) > 1 && j.Task(taskName(typed)) != nil }
-	return p.jobOrTask(own, taskName(typed), slices.ContainsFunc(deployed, both), prefer)
+	deployed, _ := f.deployed(ctx, p) // Another project's job has none of this one's services.
+	if !isOwn {
+		elsewhere := func(j *api.Job) bool { return !f.s.InNamespace(j.Name) }
+		return f.findService(ctx, slices.DeleteFunc(deployed, elsewhere), name)
+	}
+	task := taskName(f.typed)
+	both := func(j *api.Job) bool { return j.Name == own && len(j.Tasks) > 1 && j.Task(task) != nil }
+	return p.jobOrTask(own, task, slices.ContainsFunc(deployed, both), f.scope)
 }
 
-func (p localProject) jobOrTask(job, task string, both bool, prefer preference) (Target, error) {
+// job returns nil if there is no such job. Commands that read must also work without a leader.
+func (f *finder) job(ctx context.Context, name string) (status *api.JobStatus, err error) {
+	if f.cluster == nil {
+		f.cluster, err = f.s.Cluster()
+		if err != nil {
+			return nil, err
+		}
+	}
+	status, _, err = f.cluster.Job(ctx, name, f.query)
+	if cli.LeaderUnavailable(err) && !f.query.Stale {
+		f.query.Stale = true
+		return f.job(ctx, name)
+	}
+	switch {
+	case err == nil:
+		return status, nil
+	case api.CodeOf(err) == api.CodeNotFound:
+		return nil, nil
+	}
+	return nil, err
+}
+
+func (p localProject) jobOrTask(job, task string, both bool, scope cli.Scope) (Target, error) {
 	isCompose := p.composeDir != ""
 	switch {
-	case both && prefer == PreferTask:
+	case both && scope == cli.OneTask:
 		return Target{job + "/" + task, true}, nil
-	case both && prefer == preferNone && isCompose:
+	case both && scope == cli.Interrupting && isCompose:
 		return Target{}, fmt.Errorf("%q is both the project and a service: write %s/%s for the service, or no name for all", task, job, task)
 	}
 	return Target{job, isCompose}, nil
 }
 
 // findService chooses between the tasks of a project and the job that a name would mean elsewhere.
-func findService(ctx context.Context, cluster api.Cluster, project []*api.Job, typed, job string) (Target, error) {
+func (f *finder) findService(ctx context.Context, project []*api.Job, job string) (Target, error) {
 	var found, all []string
 	for _, j := range project {
 		for _, t := range j.Tasks {
 			all = append(all, t.Name)
-			if t.Name == taskName(typed) {
+			if t.Name == taskName(f.typed) {
 				found = append(found, j.Name+"/"+t.Name)
 			}
 		}
@@ -100,18 +148,17 @@ func findService(ctx context.Context, cluster api.Cluster, project []*api.Job, t
 	if len(project) == 0 {
 		return Target{Name: job}, nil
 	}
-	namesake, err := cli.JobIfAny(ctx, cluster, job)
+	namesake, err := f.job(ctx, job)
 	if namesake != nil {
 		found = append(found, api.NamespaceOf(job)+":"+api.ShortName(job))
 	}
 	switch {
 	case len(found) > 1:
-		return Target{}, fmt.Errorf("%q is ambiguous: choose one of %s", typed, brief.List(found, 5))
+		return Target{}, fmt.Errorf("%q is ambiguous: choose one of %s", f.typed, brief.List(found, 5))
 	case len(found) == 1 && strings.Contains(found[0], "/"):
 		return Target{found[0], true}, nil
-	case len(found) == 0 && err == nil:
-		return Target{}, fmt.Errorf("no job or service %.80q: this directory's job has %s", typed,
-			brief.List(all, 10))
+	case len(found) == 0 && err == nil && f.scope != cli.WholeJob: // Those also take IDs, and jobs that are gone.
+		return Target{}, fmt.Errorf("job %.80q not found. This directory's job has %s", job, brief.List(all, 10))
 	}
 	return Target{Name: job}, nil
 }
@@ -179,13 +226,13 @@ func readLocalProject(s *cli.Session) (p localProject, _ error) {
 }
 
 // deployed returns the project's jobs that the cluster has. It fails if such a job belongs to another project.
-func (p localProject) deployed(ctx context.Context, s *cli.Session, cluster api.Cluster) (jobs []*api.Job, _ error) {
+func (f *finder) deployed(ctx context.Context, p localProject) (jobs []*api.Job, _ error) {
 	for _, name := range p.jobs {
-		status, _ := cli.JobIfAny(ctx, cluster, name) // The command's own request will report an error.
+		status, _ := f.job(ctx, name) // The command's own request will report an error.
 		if status == nil {
 			continue
 		}
-		if p.composeDir != "" && !originOf(ctx, s, p.composeDir).ownsJob(status.Job) {
+		if p.composeDir != "" && !originOf(ctx, f.s, p.composeDir).ownsJob(status.Job) {
 			return nil, fmt.Errorf("job %q belongs to the project in %s. If you mean it, name it", name, path.Dir(status.Job.File))
 		}
 		jobs = append(jobs, status.Job)
@@ -193,21 +240,20 @@ func (p localProject) deployed(ctx context.Context, s *cli.Session, cluster api.
 	return jobs, nil
 }
 
-// YesForJobVar declares -yes for a command that calls ConfirmTarget.
+// YesForJobVar declares -yes for a command that calls ConfirmUnnamedJob.
 func YesForJobVar(f *flag.FlagSet, yes *bool) {
 	f.BoolVar(yes, "yes", false, "Do not ask for confirmation if no job is named.")
 }
 
-// ConfirmTarget is FindTarget for the first argument of a command that interrupts work. Without one, it asks.
-func ConfirmTarget(ctx context.Context, s *cli.Session, cluster api.Cluster, verb string, yes bool) (Target, error) {
-	t, err := FindTarget(ctx, s, cluster, s.TypedName, preferNone)
-	if err != nil || s.TypedName != "" {
-		return t, err
+// ConfirmUnnamedJob asks before a command interrupts the directory's job, unless the user has named it.
+func ConfirmUnnamedJob(ctx context.Context, s *cli.Session, cluster api.Cluster, verb, job string, yes bool) error {
+	if s.TypedName != "" {
+		return nil
 	}
-	if _, _, err := cluster.Job(ctx, t.Name, api.Query{}); err != nil {
-		return t, cli.Failed(err, "reading %q", t.Name)
+	if _, _, err := cluster.Job(ctx, job, api.Query{}); err != nil {
+		return cli.Failed(err, "reading %q", job)
 	}
-	what := fmt.Sprintf("job %q", t.Name)
+	what := fmt.Sprintf("job %q", job)
 	if c, ok := cluster.(interface{ Address() string }); ok {
 		what += " in the cluster at " + c.Address()
 	}
@@ -215,7 +261,7 @@ func ConfirmTarget(ctx context.Context, s *cli.Session, cluster api.Cluster, ver
 	case yes:
 		fmt.Fprintln(s.Stderr, cli.Printable("Using "+what))
 	case !s.IsTerminal():
-		return t, fmt.Errorf("this would %s %s. To do that, add -yes, or name the job", verb, what)
+		return fmt.Errorf("this would %s %s. To do that, add -yes, or name the job", verb, what)
 	}
-	return t, s.Confirm(yes, cli.Printable(fmt.Sprintf("%s%s %s?", strings.ToUpper(verb[:1]), verb[1:], what)))
+	return s.Confirm(yes, cli.Printable(fmt.Sprintf("%s%s %s?", strings.ToUpper(verb[:1]), verb[1:], what)))
 }
