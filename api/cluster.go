@@ -234,6 +234,7 @@ type Snapshots interface {
 // StatusReader is the API for questions about the whole cluster.
 type StatusReader interface {
 	ClusterStatus(ctx context.Context, q Query) (*ClusterStatus, ReadMeta, error)
+	Problems(ctx context.Context, f ProblemFilter, q Query) (*ProblemList, ReadMeta, error)
 	Diagnose(ctx context.Context, r DoctorRequest) (*DoctorReport, error)
 	Search(ctx context.Context, text string, q Query) ([]SearchResult, ReadMeta, error)
 }

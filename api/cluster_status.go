@@ -18,7 +18,7 @@ type ClusterStatus struct {
 	// capacity of those nodes. Both are nil unless the response came from the leader and the leader has received
 	// measurements.
 	Used, UsedOf  *MachineLoad   `json:",omitempty"`
-	Problems      []Problem      // errors first, and machines before jobs; at most MaxProblems; never nil
+	Problems      []Problem      // sites that are down first, then errors; at most MaxProblems; never nil
 	MoreProblems  int            // number of problems that are not listed
 	NodeLossCheck *NodeLossCheck // nil without a leader
 	IfMachineDies *LossForecast  // nil without a leader

@@ -53,7 +53,8 @@ type JobPage struct {
 // JobRow is a job in a JobPage.
 type JobRow struct {
 	JobSummary
-	// Problem describes what is wrong with the job or its last run. Problem.Hint is only set in a JobOverview.
+	// Problem is the first of the cluster's problems that concerns the job, without its hint. It is only set in a
+	// JobPage. StatusReader.Problems returns all of them.
 	Problem *Problem    `json:",omitempty"`
 	NextRun time.Time   `json:",omitzero"`  // only set for periodic jobs
 	LastRun *JobSummary `json:",omitempty"` // most recent child job
@@ -66,6 +67,7 @@ type JobOverview struct {
 	JobRow
 	SubmittedBy   string          `json:",omitempty"`
 	Origin        string          `json:",omitempty"` // file name, or how the version was derived from another one
+	Commit        *Commit         `json:",omitempty"` // what the version was submitted from, if known
 	Tasks         []TaskOverview  // sorted by name; includes removed tasks that still have instances; never nil
 	Deployment    *DeploymentView `json:",omitempty"` // deployment of the current version
 	RevertTo      uint64          `json:",omitempty"` // version to revert to by default, if any
@@ -83,6 +85,7 @@ type TaskOverview struct {
 	Name    string
 	Count   int                   // the task's count; 0 if it runs on every node or was removed
 	Runs    string                `json:",omitempty"` // the image or the command
+	Label   string                `json:",omitempty"` // Runs for people, such as "commit 1a2b3c4" or "postgres:17"
 	Removed bool                  `json:",omitempty"`
 	States  map[InstanceState]int // slot counts, keyed by the state of each slot's current instance; never nil
 	Slots   []SlotState           `json:",omitempty"` // see MaxShownSlots
@@ -177,7 +180,7 @@ type VersionChange struct {
 	Tags         []string         `json:",omitempty"`
 	Scaled       *Scaling         `json:",omitempty"`
 	Deployment   DeploymentStatus `json:",omitempty"` // status of the version's deployment, if it is still known
-	Diff         *Diff            `json:",omitempty"` // see Revision.Diff
+	Diff         *Diff            `json:",omitempty"` // see Revision.Diff; built images are named by their commits
 	ImageRemoved bool             `json:",omitempty"` // see Revision.ImageRemoved
 	Commit       *Commit          `json:",omitempty"`
 }

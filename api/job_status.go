@@ -27,7 +27,7 @@ const (
 	JobUpdating     = "updating"      // a new version is replacing an older one
 	JobUpdateStuck  = "update-stuck"  // the update cannot continue, because new instances cannot be placed
 	JobUpdatePaused = "update-paused" // a user paused the update
-	JobUpdateFailed = "update-failed" // the update failed and was not reverted
+	JobUpdateFailed = "update-failed" // the update, or the first deployment, failed and was not reverted
 )
 
 // JobStatuses returns all job statuses, worst first.

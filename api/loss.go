@@ -2,6 +2,7 @@ package api
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 )
@@ -44,8 +45,8 @@ const (
 type Loss struct {
 	Kind LossKind
 	// Name is what the consent must name: the volume, the host path, the store, BLOCK/NAME for LossSetting,
-	// JOB/password for LossPassword, JOB/downgrade for LossDowngrade, JOB/origin for LossTakenOver, or the node for
-	// LossSecondWriter. It is empty if no consent would help.
+	// JOB/password for LossPassword, JOB/downgrade for LossDowngrade, JOB/origin for LossTakenOver, trash/ID for a
+	// copy in the trash, or the node for LossSecondWriter. It is empty if no consent would help.
 	Name    string
 	Message string     // what would be lost, and the safe alternative
 	Data    VolumeData // whose data it is, and where
@@ -59,7 +60,7 @@ type Loss struct {
 	Variable  string    `json:",omitempty"` // for LossPassword, if no secret changes
 	Store     string    `json:",omitempty"` // for LossStore
 	Keep      int       `json:",omitempty"` // for LossStore, if it stays: the lower number of backups to keep
-	Trashed   string    `json:",omitempty"` // for LossTrash: the ID of the copy
+	Trashed   string    `json:",omitempty"` // the ID of the copy, if it is in the trash
 	Since     time.Time `json:",omitzero"`  // for LossReplaced: the time of the backup
 	PerNode   bool      `json:",omitempty"` // for LossRenamed: see VolumePerNode
 	Permanent bool      `json:",omitempty"` // the data doesn't go to the trash
@@ -87,10 +88,18 @@ type Consent struct {
 	Off []string `json:",omitempty"`
 }
 
-// CoversLoss reports whether the user has accepted the loss. A volume's name may have its namespace in front.
+// TrashConsent returns the Loss.Name of a copy in the trash. The volume's own name would read as if its live data were
+// at stake.
+func TrashConsent(copyID string) string { return fmt.Sprintf("trash/%.8s", copyID) }
+
+// CoversLoss reports whether the user has accepted the loss. A volume's name may have its namespace in front, and also
+// covers its copies in the trash.
 func (c Consent) CoversLoss(l *Loss) bool {
 	if l.Kind == LossSecondWriter || l.Name == "" {
 		return false
+	}
+	if l.Trashed != "" && c.CoversVolume(l.Data.Volume) {
+		return true
 	}
 	return slices.ContainsFunc(c.Loss, func(name string) bool {
 		if name == l.Name {

@@ -46,6 +46,14 @@ type RecoveryStep struct {
 	Warnings []Problem     `json:",omitempty"` // for a restore
 }
 
+// Consent returns the value of Consent.Loss that accepts the step.
+func (s *RecoveryStep) Consent() string {
+	if s.Trashed != "" {
+		return TrashConsent(s.Trashed)
+	}
+	return s.Volume
+}
+
 // Releases reports whether the step is carried out with Volumes.ReleaseVolume.
 func (s *RecoveryStep) Releases() bool {
 	return s.Action == RecoverSeed || s.Action == RecoverEmpty

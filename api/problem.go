@@ -30,8 +30,11 @@ type Problem struct {
 	Task   string `json:",omitempty"`
 	NodeID string `json:",omitempty"` // the node where it occurs
 
-	Sites  []string `json:",omitempty"` // up to 100 routes and exposed ports that suffer from it
-	Impact string   `json:",omitempty"` // what their visitors get, in full sentences
+	Sites []string `json:",omitempty"` // up to 100 routes and exposed ports that suffer from it
+	// SitesDown is how many sites are down altogether. They come first in Sites.
+	SitesDown int `json:",omitempty"`
+	// Impact says what visitors get, in full sentences. It doesn't repeat the summary.
+	Impact string `json:",omitempty"`
 	// Consequences are the problems that follow from this one. They have no hints, and no consequences of their own.
 	Consequences     []Problem `json:",omitempty"`
 	MoreConsequences int       `json:",omitempty"` // number of those that are not listed
@@ -65,6 +68,21 @@ func (p Problem) Namespace() string {
 		return NamespaceOf(p.Job)
 	}
 	return ""
+}
+
+// ProblemFilter selects the part of the cluster's list that one screen shows. Exactly one field must be set.
+type ProblemFilter struct {
+	// Job selects a job's own problems, those of its volumes, their causes, and the failures of the nodes that it runs
+	// on. The consequences for other jobs are left out.
+	Job   string
+	Node  string // selects the problems of one node's machine, by its name, ID or ID prefix
+	Nodes bool   // selects those of all nodes
+}
+
+// ProblemList is a part of the cluster's list of problems.
+type ProblemList struct {
+	Problems []Problem // in the order of ClusterStatus.Problems; at most MaxProblems; never nil
+	More     int       // number of problems that are not listed
 }
 
 // ProblemSubject is one of several machines, jobs, routes, images or tokens that have the same problem.

@@ -136,7 +136,7 @@ func TestRestartPolicyUsedUp(t *testing.T) {
 		}), 0)
 		w.after(time.Minute)
 		st := w.wantMessage(id, 2, api.PhaseFailed,
-			"out of memory (limit 128 MiB); restart limit reached (2 in 10m)")
+			"out of memory (limit 128 MiB); failed 3 times in 10m, giving up")
 		if st.Failure != model.FailureOOM {
 			t.Errorf("failure %v, want %v", st.Failure, model.FailureOOM)
 		}

@@ -156,7 +156,7 @@ func TestPrestartFails(t *testing.T) {
 			t.Errorf("after the first try it is %+v", st)
 		}
 		w.after(time.Minute)
-		w.wantMessage(id, 2, api.PhaseFailed, "prestart migrate: exit code 3; restart limit reached (2 in 1h)")
+		w.wantMessage(id, 2, api.PhaseFailed, "prestart migrate: exit code 3; failed 3 times in 1h, giving up")
 		w.wantCount(0)
 		if got := calls(); slices.Contains(got, "start") || slices.Contains(got, "start tidy") {
 			t.Errorf("something else was started: %q", got)
@@ -210,7 +210,7 @@ func TestSidecarRestarts(t *testing.T) {
 			w.after(2 * time.Second)
 		}
 		st := w.wantMessage(id, 0, api.PhaseFailed,
-			"sidecar proxy: exit code 139 (SIGSEGV); restart limit reached (2 in 1h)")
+			"sidecar proxy: exit code 139 (SIGSEGV); failed 3 times in 1h, giving up")
 		if st.Failure != model.FailureExit {
 			t.Errorf("unexpected final status: %+v", st)
 		}

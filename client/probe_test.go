@@ -107,7 +107,7 @@ func TestFailedCheckReachesRestartLimit(t *testing.T) {
 		w.after(50 * time.Second)
 		w.wantPhase(id, 1, api.PhaseRunning)
 		if !strings.Contains(wording.Reason(w.s.status(id).Message),
-			"restart limit reached") {
+			"giving up") {
 			t.Errorf("while it is killed: %+v", w.s.status(id))
 		}
 		w.after(5 * time.Second)

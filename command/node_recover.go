@@ -235,9 +235,10 @@ func (r *machineRecovery) getConsent() error {
 		flags = append(flags, "-machine-is-off "+r.plan.NodeName)
 	}
 	for _, step := range r.plan.Steps {
-		if step.Action != api.RecoverBlocked && !consent.CoversVolume(step.Volume) {
-			flags = append(flags, "-accept-loss "+step.Volume)
-			consent.Loss = append(consent.Loss, step.Volume)
+		isAccepted := consent.CoversVolume(step.Volume) || slices.Contains(consent.Loss, step.Consent())
+		if step.Action != api.RecoverBlocked && !isAccepted {
+			flags = append(flags, "-accept-loss "+step.Consent())
+			consent.Loss = append(consent.Loss, step.Consent())
 		}
 	}
 	if len(flags) == 0 {

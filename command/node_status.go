@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"cube/api"
-	"cube/api/wording"
 	"cube/command/cli"
 	"cube/command/show"
 )
@@ -56,6 +55,7 @@ $ cube node status -self`,
 			if len(args) == 1 {
 				return nodeDetail(ctx, s, cluster, &read, args[0])
 			}
+			awaitProblems := readProblemsAsync(ctx, s, cluster, &read, api.ProblemFilter{Nodes: true})
 			nodes, err := cli.Query(ctx, s, &read, cluster.ListNodes)
 			if err != nil {
 				return cli.Failed(err, "listing nodes")
@@ -72,6 +72,8 @@ $ cube node status -self`,
 				printNodes(s, read.Format(s), nodes)
 			}
 			s.Print(waiting + show.RefusedText(read.Format(s), refused))
+			problems := awaitProblems()
+			show.Problems(s, problems.Problems, problems.More)
 			return nil
 		},
 	}
@@ -108,14 +110,11 @@ func printNodes(s *cli.Session, f cli.Format, nodes []*api.NodeView) {
 		}
 		switch {
 		case n.Status == api.NodeDown && named[n.Name] > 1:
-			notes = append(notes, cli.Printable(name+": another node has the same name. If the machine is gone for good, run '"+api.RecoverCommand(f.ID(n.ID))+"'"))
+			notes = append(notes, cli.Printable(name+": another node has the same name"))
 		case n.Drain != nil:
 			notes = append(notes, cli.Printable(name+": "+show.DrainText(n.Drain, f.Now)))
 		case n.Ineligible && (n.EligibilityBy != "" || n.EligibilityReason != ""):
 			notes = append(notes, cli.Printable(name+": "+eligibilityText(f, n)))
-		}
-		for _, problem := range nodeProblems(n) {
-			notes = append(notes, cli.Printable(name+": "+problem))
 		}
 	}
 	s.PrintTable(f, t)
@@ -131,10 +130,6 @@ func printNodes(s *cli.Session, f cli.Format, nodes []*api.NodeView) {
 	for _, note := range notes {
 		s.Print(note + "\n")
 	}
-}
-
-func nodeProblems(n *api.NodeView) []string {
-	return wording.NodeProblems(&n.Node, !n.Connected && n.State != api.NodeStateUnknown)
 }
 
 // diskUsed shows what is used instead of what is reserved, because hardly any task reserves disk space.

@@ -34,6 +34,7 @@ type nodeReport struct {
 }
 
 func nodeDetail(ctx context.Context, s *cli.Session, cluster api.Cluster, read *cli.ReadFlags, nameOrID string) error {
+	awaitProblems := readProblemsAsync(ctx, s, cluster, read, api.ProblemFilter{Node: nameOrID})
 	node, err := cli.Query(ctx, s, read, func(ctx context.Context, q api.Query) (*api.NodeView, api.ReadMeta, error) {
 		return cluster.Node(ctx, nameOrID, q)
 	})
@@ -66,6 +67,8 @@ func nodeDetail(ctx context.Context, s *cli.Session, cluster api.Cluster, read *
 	}
 	f := read.Format(s)
 	printNode(s, f, node)
+	problems := awaitProblems()
+	show.Problems(s, problems.Problems, problems.More)
 	if report.Draining != nil {
 		s.Section("Drain")
 		for _, line := range report.Draining.Lines() {
@@ -153,12 +156,6 @@ func printNode(s *cli.Session, f cli.Format, n *api.NodeView) {
 		b.Add("Running", "%d of %s", n.Running, cli.CountOf(n.Allocations, "instance"))
 	}
 	s.Print(b.Render(s.Style))
-	if list := nodeProblems(n); len(list) > 0 {
-		s.Section("Problems")
-		for _, line := range list {
-			s.Print(cli.Printable(line) + "\n")
-		}
-	}
 }
 
 // printResources shows the node's capacity, reserved resources and actual usage.

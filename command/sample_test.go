@@ -12,6 +12,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/api/wording"
 	"cube/internal/model"
 )
 
@@ -301,6 +302,18 @@ func (c *sample) RaftPeers(context.Context) ([]api.RaftPeer, error) {
 
 func (c *sample) ClusterStatus(context.Context, api.Query) (*api.ClusterStatus, api.ReadMeta, error) {
 	return answer(&api.ClusterStatus{})
+}
+
+// Problems only knows what the nodes say about themselves, and which are down.
+func (c *sample) Problems(_ context.Context, f api.ProblemFilter, _ api.Query) (*api.ProblemList, api.ReadMeta, error) {
+	list := &api.ProblemList{}
+	for _, n := range where(c.nodes, func(n *api.NodeView) bool { return f.Nodes || n.Name == f.Node }) {
+		if n.Status == api.NodeDown {
+			list.Problems = append(list.Problems, wording.NodeDownProblem(&n.Node, n.Name))
+		}
+		list.Problems = append(list.Problems, wording.NodeTroubleProblems(&n.Node, false)...)
+	}
+	return answer(list)
 }
 
 func (c *sample) RefusedClients(context.Context, api.Query) ([]api.RefusedClient, api.ReadMeta, error) {

@@ -100,3 +100,25 @@ func TestStatusShowsAVolumeProblemOnce(t *testing.T) {
 		u.shows(problem)
 	})
 }
+
+func TestNodeStatusDisconnected(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		u.c.Clients[0].Crash()
+		u.comesToShow("n1: Node is disconnected", "node", "status")
+	})
+}
+
+func (hangingStatus) Problems(ctx context.Context, _ api.ProblemFilter,
+	_ api.Query) (*api.ProblemList, api.ReadMeta, error) {
+	<-ctx.Done()
+	return nil, api.ReadMeta{}, ctx.Err()
+}
+
+func TestNodeStatusAdmitsUnknownProblems(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		p := newTerminal(u.t, hangingStatus{u.c.Up()})
+		p.cube(0, "node", "status")
+		p.shows("n1")
+		p.complains("failed to read the problems")
+	})
+}

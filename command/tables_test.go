@@ -70,18 +70,10 @@ func TestDevices(t *testing.T) {
 		p.cube(0, "alloc", "status", id, "-json")
 		p.shows(`"Share": 250`)
 		p.cube(0, "node", "status")
-		p.shows("n1: device not available: GPU 0000:07:00.0: the GPU is not initialized and has no UUID yet")
+		p.shows("n1: A device is missing", "device not available: GPU 0000:07:00.0: the GPU is not initialized and has no UUID yet")
 		if strings.Contains(p.stdout.String(), "\x1b") {
 			t.Error("a terminal would act on an ID")
 		}
-	})
-}
-
-func TestNodeStatusDisconnected(t *testing.T) {
-	withSample(t, func(t *testing.T, c *sample, p *terminal) {
-		c.addNode("n1", func(n *api.NodeView) { n.Connected = false })
-		p.cube(0, "node", "status")
-		p.shows("n1: disconnected from the servers")
 	})
 }
 
@@ -221,10 +213,8 @@ func TestTablesFitTheTerminal(t *testing.T) {
 		populated(c)
 		p.columns, p.rows = 95, 24
 		p.cube(0, "node", "status")
-		for line := range strings.Lines(p.stdout.String()) {
-			if strings.Contains(line, "driver") || strings.Contains(line, "down:") {
-				continue // reasons are never shortened
-			}
+		tables, _, _ := strings.Cut(p.stdout.String(), "Problems") // Reasons are never shortened.
+		for line := range strings.Lines(tables) {
 			if w := ansi.StringWidth(strings.TrimSuffix(line, "\n")); w > p.columns {
 				t.Errorf("%d columns wide on a terminal of %d: %q", w, p.columns, line)
 			}

@@ -119,6 +119,7 @@ func jobDetail(ctx context.Context, s *cli.Session, cluster api.Cluster, read *c
 	job, task := cli.SplitName(name)
 	awaitUsage := show.ReadUsageAsync(ctx, s, cluster, api.UsageQuery{Jobs: []string{job}, Stale: read.Stale})
 	awaitTimeline := readTimelineAsync(ctx, s, cluster, read, job)
+	awaitProblems := readProblemsAsync(ctx, s, cluster, read, api.ProblemFilter{Job: job})
 	status, err := cli.Query(ctx, s, read,
 		func(ctx context.Context, q api.Query) (*api.JobStatus, api.ReadMeta, error) {
 			status, meta, err := cluster.Job(ctx, job, q)
@@ -147,11 +148,8 @@ func jobDetail(ctx context.Context, s *cli.Session, cluster api.Cluster, read *c
 		s.Print(cli.PrintableLines(strings.Join(status.LostSecrets, "\n")) + "\n")
 	}
 	show.Refusals(s, status.Refusals)
-	problems := status.DataProblems
-	if p := status.Summary.WorkProblem; p != nil {
-		problems = append([]api.Problem{*p}, problems...)
-	}
-	show.Problems(s, problems, 0)
+	problems := awaitProblems()
+	show.Problems(s, problems.Problems, problems.More)
 	show.RecentEvents(s, f, events)
 	show.LastOutputs(s, outputs, more)
 	printSeeAlso(s, name, len(outputs) > 0)

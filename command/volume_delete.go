@@ -23,7 +23,7 @@ The node keeps the data in its trash for 5 days, and 'cube volume recover' bring
 use -no-undo, or give the ID of a copy that is in the trash.`,
 		Example: `
 $ cube volume delete -accept-loss db-data_db db-data
-$ cube volume delete -accept-loss db-data_db db-data 7c1e04b9`,
+$ cube volume delete -accept-loss trash/7c1e04b9 db-data 7c1e04b9`,
 		Flags: func(f *flag.FlagSet) {
 			f.StringVar(&r.Node, "node", "",
 				"`Node` that hosts the volume. Required if multiple nodes have a volume with this name.")

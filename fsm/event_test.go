@@ -185,7 +185,7 @@ func TestEvents(t *testing.T) {
 		web[0] is healthy
 		web[0] is unhealthy: check up: 503
 	`+strings.Repeat("web[1] restarted: exit code 1\nweb[1] is healthy\n", 7)+`
-		web[1] failed: exit code 1; restart limit reached (7 in 5m)
+		web[1] failed: exit code 1; failed 8 times in 5m, giving up
 		evaluation created: an instance exited
 		web[1] failed and its restart policy is used up
 		scaled web from 3 to 2 by bob
@@ -218,7 +218,7 @@ func TestTimeline(t *testing.T) {
 		web[0] is unhealthy: check up: 503
 		web[1] restarted 7 times in 2m: exit code 1
 		web[0..1] became healthy 8 times in 2m20s
-		web[1] failed: exit code 1; restart limit reached (7 in 5m)
+		web[1] failed: exit code 1; failed 8 times in 5m, giving up
 		web[1] failed and its restart policy is used up
 		scaled web from 3 to 2 by bob
 		stopping web[2]: count reduced by bob

@@ -277,6 +277,7 @@ func (c *comparison) removal(n *api.Node) {
 	for _, trashed := range n.Trash {
 		if trashed.Until.UnixNano() > c.before.now && !c.before.trashedElsewhere(n, trashed.ID) {
 			l := c.lose(api.LossTrash, n.ID, trashed.Volume)
+			l.Name = api.TrashConsent(trashed.ID)
 			l.Trashed = trashed.ID
 			l.Data.Size = trashed.Size
 		}
@@ -318,6 +319,10 @@ func (c *comparison) deletion(d *DeleteVolume) {
 	}
 	l := c.lose(api.LossDeleted, d.Node, d.Volume)
 	l.Permanent, l.Data.Lost = permanent, false
+	if d.Trashed != "" {
+		l.Name = api.TrashConsent(d.Trashed)
+		l.Trashed = d.Trashed
+	}
 	if i := slices.IndexFunc(n.node.Trash, func(t api.TrashedCopy) bool { return t.ID == d.Trashed }); i >= 0 {
 		l.Data.Size = n.node.Trash[i].Size
 	}

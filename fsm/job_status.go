@@ -60,10 +60,22 @@ func (s *Snapshot) jobStatus(j *api.Job, t *counters, sum *api.JobSummary) strin
 		return status // An update must not hide these.
 	case update != "":
 		return update
+	case s.hasFailedToStart(j, status):
+		return api.JobUpdateFailed
 	case !broken && runsOnEveryNode && s.nodesUndecided(t, sum.Desired):
 		return api.JobPending
 	}
 	return status
+}
+
+// hasFailedToStart reports whether a job only looks as if it were on its way: its deployment has failed, and had no
+// earlier version to replace.
+func (s *Snapshot) hasFailedToStart(j *api.Job, status string) bool {
+	if status != api.JobPending && status != api.JobStarting {
+		return false
+	}
+	d := s.Deployment(j.Name)
+	return d != nil && d.Status == api.DeploymentFailed && d.Before == 0
 }
 
 // scheduleBlocked reports whether a periodic job's runs keep being skipped. It is false once the run that blocked them

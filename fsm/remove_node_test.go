@@ -74,3 +74,24 @@ func TestRemovalCountsTheTrash(t *testing.T) {
 	c.ok(&NodesDown{Nodes: []string{"n2"}})
 	c.applyExpectingLoss(&RemoveNode{Node: "n2"})
 }
+
+func TestConsentNamesACopyInTheTrash(t *testing.T) {
+	c := newCluster(t)
+	c.nodes("n0")
+	n := testNode("n1")
+	until := time.Unix(0, c.m.Snapshot().Now()).Add(time.Hour).UTC()
+	n.Trash = []api.TrashedCopy{{ID: "2463510a77", Volume: "data", Until: until}}
+	c.ok(&RegisterNode{Node: n, Ready: true})
+	for _, body := range []Body{&RemoveNode{Node: "n1"},
+		&DeleteVolume{Node: "n1", Volume: "data", Trashed: "2463510a77"}} {
+		losses := api.LossesOf(c.apply(body).Err)
+		if len(losses) != 1 || losses[0].Name != "trash/2463510a" {
+			t.Fatalf("%T: got %+v", body, losses)
+		}
+		for name, covers := range map[string]bool{"trash/2463510a": true, "data": true, "trash/00000000": false} {
+			if got := (api.Consent{Loss: []string{name}}).CoversLoss(&losses[0]); got != covers {
+				t.Errorf("%T: the consent %s covers it: %t", body, name, got)
+			}
+		}
+	}
+}

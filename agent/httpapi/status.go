@@ -1,7 +1,9 @@
 package httpapi
 
 import (
+	"context"
 	"net/http"
+	"net/url"
 
 	"cube/api"
 	"cube/internal/lib/httpio"
@@ -13,6 +15,15 @@ func (h *handler) statusRoutes(service api.StatusReader) []Route {
 		Capability: api.CapRead, Scope: ScopeFiltered, Action: "cluster.read",
 		handler: readAll(h, service.ClusterStatus),
 	}, {
+		Pattern: "GET /v1/problems", summary: "List the problems of a job, a node or all nodes",
+		Capability: api.CapRead, Scope: ScopeFiltered, Action: "cluster.read",
+		signature: service.Problems, query: "job node nodes:boolean",
+		handler: readFiltered(h, "", parseProblemFilter,
+			func(ctx context.Context, _ string, f api.ProblemFilter,
+				q api.Query) (*api.ProblemList, api.ReadMeta, error) {
+				return service.Problems(ctx, f, q)
+			}),
+	}, {
 		Pattern: "GET /v1/operator/doctor", summary: "Check all servers and nodes",
 		Capability: api.CapNode, Scope: ScopeCluster, Action: "cluster.doctor", forwarding: forwardIfPossible,
 		signature: service.Diagnose, query: "ignore:array",
@@ -23,6 +34,16 @@ func (h *handler) statusRoutes(service api.StatusReader) []Route {
 		signature: service.Search, query: "q stale:boolean", neverBlocks: true,
 		handler: search(service),
 	}}
+}
+
+func parseProblemFilter(v url.Values) (api.ProblemFilter, error) {
+	f := api.ProblemFilter{Job: api.CanonicalName(v.Get("job")), Node: v.Get("node"), Nodes: httpio.IsSet(v, "nodes")}
+	switch f {
+	case api.ProblemFilter{}:
+	case api.ProblemFilter{Job: f.Job}, api.ProblemFilter{Node: f.Node}, api.ProblemFilter{Nodes: true}:
+		return f, nil
+	}
+	return f, api.Errorf(api.CodeInvalid, "set one of job, node and nodes. For all problems, read /v1/status")
 }
 
 func diagnose(service api.StatusReader) http.HandlerFunc {

@@ -29,6 +29,17 @@ func (c *Client) ClusterStatus(ctx context.Context, q api.Query) (*api.ClusterSt
 	return get[*api.ClusterStatus](ctx, c, "/v1/status", q)
 }
 
+// Problems returns the entries of the cluster's list of problems that concern a job or nodes. It blocks and lags like
+// [Client.ClusterStatus].
+func (c *Client) Problems(ctx context.Context, f api.ProblemFilter,
+	q api.Query) (*api.ProblemList, api.ReadMeta, error) {
+	parameters := map[string]string{"job": f.Job, "node": f.Node}
+	if f.Nodes {
+		parameters["nodes"] = "true"
+	}
+	return getFiltered[*api.ProblemList](ctx, c, "/v1/problems", parameters, q)
+}
+
 // RaftPeers returns the servers in the Raft configuration.
 func (c *Client) RaftPeers(ctx context.Context) ([]api.RaftPeer, error) {
 	v, _, err := get[[]api.RaftPeer](ctx, c, "/v1/operator/raft/peers", api.Query{})

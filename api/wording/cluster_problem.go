@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/api/reason"
 	"cube/internal/model"
 )
@@ -36,7 +37,7 @@ const (
 )
 
 // faultEffect describes the effect of a driver fault that is not an outage; see api.DriverFault.Outage.
-const faultEffect = "The node gets no new containers. Running instances stay, and those without data that can't start again move to other nodes."
+const faultEffect = "The node gets no new containers. Running instances stay. One that fails moves to another node, unless it has data here."
 
 // NodeDiskProblems describes the disks of a node that are running out of room.
 func NodeDiskProblems(n *api.Node) (problems []api.Problem) {
@@ -67,7 +68,7 @@ func NodeUnhealthyProblem(n *api.Node) (_ api.Problem, ok bool) {
 		p.Hint = "Instances that don't answer will be replaced soon, unless most nodes have this problem."
 	}
 	if n.EngineDown() {
-		p.Hint += " Those with a volume wait for the node."
+		p.Hint = "Check the machine's disk, and restart Docker there. " + p.Hint + " Those with a volume wait for the node."
 	}
 	return p, p.Reason != ""
 }
@@ -99,17 +100,6 @@ func NodeDisconnectedProblem(n *api.Node) api.Problem {
 		Summary: "Node is disconnected",
 		Reason:  "The node lost its connection to the servers and will be marked as down unless it reconnects soon.",
 		Hint:    "Check the machine's network and its Cube agent."}
-}
-
-// UnconfirmedProblem describes api.JobSummary.Unconfirmed. It returns nil for 0.
-func UnconfirmedProblem(job string, instances int) *api.Problem {
-	if instances == 0 {
-		return nil
-	}
-	return &api.Problem{Kind: "unconfirmed", Job: job,
-		Object: api.ProblemJob, Name: job, Severity: api.SeverityWarning,
-		Summary: count(instances, "instance") + " unconfirmed",
-		Reason:  "Cube only has the last known state of instances whose nodes are not connected."}
 }
 
 // CrowdedProblem describes a task whose instances all run on one node, although the other node has room for one.
@@ -180,6 +170,7 @@ func NoLeaderProblem(c *api.ClusterStatus) api.Problem {
 	} else if len(missing) > 0 {
 		p.Reason = fmt.Sprintf("Electing a leader requires %d of %s. Not responding: %s.", c.Voters/2+1,
 			count(c.Voters, "server"), strings.Join(missing, ", "))
+		p.Impact = "Everything on " + brief.List(missing, 5) + " may be down."
 		p.Hint += " Start the missing servers. If they are lost, see 'cube operator raft recover -h'."
 	} else if i := slices.IndexFunc(c.Servers, hasFullDisk); i >= 0 {
 		p.Reason = "A server needs room to lead, and on " + c.Servers[i].Name + ", " + LowDisk(c.Servers[i].LowDisk) + "."

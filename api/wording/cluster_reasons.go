@@ -65,7 +65,7 @@ var clusterTexts = map[reason.Kind]string{
 	reason.OnlyDatabase:   "not rolled back: the newer image of the database {1} has worked on its data. For details, run 'cube task revert -dry-run {2}'",
 	reason.JobStays:       `job "{1}" is {2}`,
 	reason.JobsStay:       "also not rolled back: {1}",
-	reason.StaysOnRequest: "not rolled back: it is of the same run, but you chose one job alone",
+	reason.StaysOnRequest: "not rolled back: it was deployed in the same run, but you chose one job alone",
 	reason.NamespacesStay: "the jobs of the run in other namespaces are not rolled back",
 	reason.StaysToo:       "not rolled back either",
 	reason.StaysCreated:   "not rolled back: the run created it",

@@ -10,8 +10,11 @@ import (
 )
 
 // remedy describes the change that would let the node run an instance, such as "if the task requested 256 MiB less
-// memory". It returns "" if no change is needed.
+// memory". It returns "" if no change is needed, or none would help.
 func remedy(d *api.NodeDiagnosis) string {
+	if lacksData(d) {
+		return ""
+	}
 	var less, without, conditions []string
 	for i := range d.Failures {
 		f := &d.Failures[i]
@@ -47,8 +50,6 @@ func remedy(d *api.NodeDiagnosis) string {
 			conditions = append(conditions, "volume "+f.Name+" were free")
 		case api.FilterVolume:
 			conditions = append(conditions, volumeRemedy(f))
-		case api.FilterVolumeData, api.FilterHostPath:
-			conditions = append(conditions, "the node had the instance's data")
 		default:
 			without = append(without, Filter(f.Filter))
 		}
@@ -67,6 +68,13 @@ func remedy(d *api.NodeDiagnosis) string {
 		return ""
 	}
 	return "if " + strings.Join(conditions, ", and ")
+}
+
+// lacksData reports whether the instance's data is on another node. Such a node is no near miss, whatever else fits.
+func lacksData(d *api.NodeDiagnosis) bool {
+	return slices.ContainsFunc(d.Failures, func(f api.FilterFailure) bool {
+		return f.Kind == api.FilterVolumeData || f.Kind == api.FilterHostPath
+	})
 }
 
 func volumeRemedy(f *api.FilterFailure) string {

@@ -104,7 +104,7 @@ var instancePhrases = map[reason.Kind]func(a arguments) string{
 		if a.number(1) == 0 {
 			return "restarts are disabled"
 		}
-		return fmt.Sprintf("restart limit reached (%s in %s)", a.text(1), a.text(2))
+		return fmt.Sprintf("failed %d times in %s, giving up", a.number(1)+1, a.text(2))
 	},
 	reason.CheckRestart: func(a arguments) string {
 		times := a.text(2) + " times in a row"

@@ -15,7 +15,7 @@ func TestInstanceReasons(t *testing.T) {
 			reason.Exit.New(139, 11), reason.Restart.New(2, 5*time.Second)),
 		"out of memory (limit 64 MiB)":           reason.OutOfMemory.New(64),
 		"out of memory":                          reason.OutOfMemory.New(0),
-		"restart limit reached (2 in 10m)":       reason.RestartLimit.New(2, 10*time.Minute),
+		"failed 3 times in 10m, giving up":       reason.RestartLimit.New(2, 10*time.Minute),
 		"restarts are disabled":                  reason.RestartLimit.New(0, 10*time.Minute),
 		"check web failed once: EOF":             reason.CheckRestart.New("web", 1, "EOF"),
 		"check web failed 3 times in a row: EOF": reason.CheckRestart.New("web", 3, "EOF"),

@@ -62,7 +62,7 @@ func someInstances(n, of int, label string) string {
 // UnexplainedProblem describes instances that should run, and for whose absence Cube has no better explanation.
 func UnexplainedProblem(j *api.Job, missing int) api.Problem {
 	return jobProblem(api.KindWaiting, j.Name, api.SeverityWarning, count(missing, "instance")+" not placed",
-		"The scheduler has neither placed them nor recorded a reason", explainHint(j.Name))
+		"They are waiting for the scheduler, which has given no reason", explainHint(j.Name))
 }
 
 func whyNotPlaced(e *api.Explanation) string {
@@ -73,6 +73,9 @@ func whyNotPlaced(e *api.Explanation) string {
 	if len(e.Filters) == 0 {
 		return "Task " + e.Task + " is blocked: " + cmp.Or(note, "the scheduler has not placed it yet")
 	}
+	if reason.Has(e.Note, reason.BoundToLost, reason.BoundToBackup, reason.BoundToDead, reason.BoundToCopy) {
+		return note // Where the data is says it all. A count of the other nodes would only bury that.
+	}
 	reasons := append(filterCounts(e), note)
 	text := "No node can run task " + e.Task + ": " + strings.Join(reasons, "; ")
 	return strings.TrimSuffix(text, "; ") // The note may be empty.
@@ -80,6 +83,9 @@ func whyNotPlaced(e *api.Explanation) string {
 
 // whatWouldFit is like remedy, but reports how much to request rather than how much is missing.
 func whatWouldFit(nearest *api.NodeDiagnosis) string {
+	if lacksData(nearest) {
+		return ""
+	}
 	var limits, conditions []string
 	var others api.NodeDiagnosis
 	for _, f := range nearest.Failures {
@@ -256,6 +262,9 @@ func UnhealthyProblem(f *FailingInstances, t *api.Task) api.Problem {
 		severity = api.SeverityError
 	}
 	hint := checkHint(f)
+	if !model.ListensElsewhere(f.Status.Message) {
+		hint += " If the program hangs, run 'cube task restart " + f.Row.Job + "/" + t.Name + "'."
+	}
 	failsOver := slices.ContainsFunc(t.Ports, func(p api.Port) bool { return p.OnUnhealthy == api.PortClose })
 	knowsRoles := slices.ContainsFunc(t.Checks, func(c api.Check) bool { return c.RoutingOnly })
 	if failsOver && !knowsRoles && f.Count == t.Count-1 {
@@ -279,7 +288,7 @@ func startHint(f *FailingInstances) string {
 	if f.Row.Phase == api.PhaseFailed {
 		return "Fix the error in the task file or on the node, then run the job again."
 	}
-	return "Cube keeps trying, so a passing fault needs nothing from you. If it stays, fix the task file or the node."
+	return "Cube keeps trying, and may succeed by itself. If not, fix the task file or the node."
 }
 
 func checkHint(f *FailingInstances) string {
@@ -289,9 +298,19 @@ func checkHint(f *FailingInstances) string {
 	return "To see the program's output, run 'cube task logs " + f.Row.Job + "'. If the check has never passed, make sure that it uses the right port and path."
 }
 
+// updateName is the subject of a sentence about a version's deployment.
+func updateName(version uint64) string {
+	if version == 1 {
+		return "First deployment"
+	}
+	return fmt.Sprintf("Update to version %d", version)
+}
+
+func lowerFirst(text string) string { return strings.ToLower(text[:1]) + text[1:] }
+
 // DeploymentProblem describes a deployment that has failed, is paused, or is waiting for promotion.
 func DeploymentProblem(d *model.Deployment) api.Problem {
-	update := fmt.Sprintf("Update to version %d", d.Version)
+	update := updateName(d.Version)
 	command := func(verb string) string { return "'cube deployment " + verb + " " + d.Job + "'" }
 	switch d.Status {
 	case api.DeploymentFailed:
@@ -391,8 +410,7 @@ func DuringUpdate(p api.Problem, s *api.JobSummary) api.Problem {
 	outcome := map[string]string{api.JobUpdateFailed: "failed", api.JobUpdateStuck: "is stuck"}[s.Status]
 	if outcome != "" {
 		p.Severity = api.SeverityError
-		p.Summary = fmt.Sprintf("Update to version %d %s: %s", s.Version, outcome,
-			strings.ToLower(p.Summary[:1])+p.Summary[1:])
+		p.Summary = updateName(s.Version) + " " + outcome + ": " + lowerFirst(p.Summary)
 	}
 	return p
 }

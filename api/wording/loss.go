@@ -65,7 +65,7 @@ func volumeLoss(l *api.Loss) string {
 	case api.LossBackups, api.LossContinuous:
 		return endedBackups(l, volume)
 	case api.LossDeleted:
-		return "this would delete data of " + volume + ". " + undoHint(l)
+		return deletedData(l, volume)
 	case api.LossReplaced:
 		return replacedData(l, volume)
 	case api.LossReleased:
@@ -73,7 +73,7 @@ func volumeLoss(l *api.Loss) string {
 	case api.LossNodeRemoved:
 		return "the data in " + volume + " would leave the cluster with its node." + rescueHint(d)
 	case api.LossTrash:
-		return fmt.Sprintf("copy %.8s of %s is in the trash and would leave with its node, so its deletion or replacement could no longer be undone. Keep the node until the copy expires: see 'cube volume status %s'", l.Trashed, volume, d.Volume)
+		return fmt.Sprintf("copy %.8s of %s is in the trash, and would be lost with its node. If you may still need it, keep the node until the copy expires: see 'cube volume status %s'", l.Trashed, volume, d.Volume)
 	case api.LossPassword:
 		source := cmp.Or(l.Variable, fmt.Sprintf("secret %q", l.Secret))
 		return fmt.Sprintf("%s has data, and uses %s as a password. A database keeps its password in its data, so the new value would lock out its clients. Change it in the database first, for PostgreSQL with ALTER USER", d.Instance, source)
@@ -218,6 +218,13 @@ func endedBackups(l *api.Loss, volume string) string {
 		return "the backups of " + volume + " would no longer be continuous, so all writes since the latest one would be at risk. To keep them as they are, run a file that has its backup settings"
 	}
 	return "the backups of " + volume + " would end. To keep them, run a file that has its backup settings"
+}
+
+func deletedData(l *api.Loss, volume string) string {
+	if l.Trashed != "" {
+		return fmt.Sprintf("this would delete copy %.8s of %s from the trash. %s", l.Trashed, volume, undoHint(l))
+	}
+	return "this would delete data of " + volume + ". " + undoHint(l)
 }
 
 func undoHint(l *api.Loss) string {

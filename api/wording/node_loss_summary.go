@@ -2,6 +2,7 @@ package wording
 
 import (
 	"fmt"
+	"slices"
 
 	"cube/api"
 	"cube/internal/model"
@@ -11,23 +12,9 @@ import (
 func NodeLossCheck(s *api.NodeLossCheck) string {
 	switch {
 	case s.Tolerated == api.ToleratedNo:
-		l := &s.Critical[0]
-		instance := l.Instance
-		if instance == model.HiddenName {
-			instance = "in another namespace"
-		}
-		line := fmt.Sprintf("no. Without %s, %s would not fit (%s", l.Name, count(l.Missing, "instance"), instance)
-		line += whyNoNode(l.Lacks) + ")"
-		switch {
-		case s.Checked < s.Nodes:
-			line += fmt.Sprintf(
-				"; checked %d of %d nodes, and %d of them are critical", s.Checked, s.Nodes, s.Failing)
-		case s.Nodes > 1:
-			line += fmt.Sprintf("; that goes for %d of %d nodes in use", s.Failing, s.Nodes)
-		}
-		return line
+		return "no. " + criticalNodes(s)
 	case s.Tolerated == api.ToleratedUnknown:
-		return fmt.Sprintf("unknown: checked %d of %d nodes, none of which is critical", s.Checked, s.Nodes)
+		return fmt.Sprintf("probably. Cube has only checked %d of %d nodes", s.Checked, s.Nodes)
 	case s.WorstLoss == nil:
 		return "yes, no instance would have to move"
 	}
@@ -37,6 +24,33 @@ func NodeLossCheck(s *api.NodeLossCheck) string {
 		s.WorstLoss.Percent,
 		s.WorstLoss.Resource,
 	)
+}
+
+// criticalNodes says what can't move if a node is lost, and for how many nodes that is so.
+func criticalNodes(s *api.NodeLossCheck) string {
+	hasOtherCause := func(l api.NodeLoss) bool {
+		return l.Lacks.Kind != api.FilterVolumeData && l.Lacks.Kind != api.FilterHostPath
+	}
+	allAreListed := s.Nodes > 1 && len(s.Critical) == s.Nodes
+	if allAreListed && !slices.ContainsFunc(s.Critical, hasOtherCause) {
+		return "Each machine has data that can't move"
+	}
+	l := &s.Critical[0]
+	instances := l.Instance
+	if instances == model.HiddenName {
+		instances = "an instance in another namespace"
+	}
+	if l.Missing > 1 {
+		instances += fmt.Sprintf(" and %d more", l.Missing-1)
+	}
+	line := fmt.Sprintf("Without %s, %s can't run%s", l.Name, instances, whyNoNode(l.Lacks))
+	if s.Failing > 1 {
+		line += ". The cluster also needs " + count(s.Failing-1, "other node")
+	}
+	if s.Checked < s.Nodes {
+		line += fmt.Sprintf(". Cube has only checked %d of %d nodes", s.Checked, s.Nodes)
+	}
+	return line
 }
 
 // whyNoNode continues a sentence with a colon and what the best other node lacks. It is empty if that isn't known.

@@ -117,19 +117,31 @@ func TestNodeLossCheck(t *testing.T) {
 		"yes. Without n1, the other nodes would be 71% full (memory)": {Tolerated: api.ToleratedYes, Nodes: 3,
 			Checked:   3,
 			WorstLoss: &api.WorstLoss{Name: "n1", Percent: 70.6, Resource: "memory"}},
-		"unknown: checked 250 of 5000 nodes, none of which is critical": {
+		"probably. Cube has only checked 250 of 5000 nodes": {
 			Tolerated: api.ToleratedUnknown, Nodes: 5000,
 			Checked: 250},
-		"no. Without n1, 1 instance would not fit (web[0]: no other node is ready)": {Tolerated: api.ToleratedNo,
+		"no. Without n1, web[0] can't run: no other node is ready": {Tolerated: api.ToleratedNo,
 			Nodes: 1, Checked: 1, Failing: 1,
 			Critical: []api.NodeLoss{{Name: "n1", Missing: 1, Instance: "web[0]",
 				Lacks: api.Filter{Kind: api.FilterReady}}}},
-		"no. Without n1, 3 instances would not fit (web[0]); checked 20 of 900 nodes, and 2 of them are critical": {
+		"no. Each machine has data that can't move": {Tolerated: api.ToleratedNo, Nodes: 2, Checked: 2, Failing: 2,
+			Critical: []api.NodeLoss{{Name: "n1", Lacks: api.Filter{Kind: api.FilterVolumeData}},
+				{Name: "n2", Lacks: api.Filter{Kind: api.FilterHostPath}}}},
+		"no. Without n1, web[0] and 2 more can't run. The cluster also needs 1 other node. Cube has only checked 20 of 900 nodes": {
 			Tolerated: api.ToleratedNo, Nodes: 900, Checked: 20, Failing: 2,
 			Critical: []api.NodeLoss{{Name: "n1", Missing: 3, Instance: "web[0]"}}},
 	} {
 		if got := NodeLossCheck(&s); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
+	}
+}
+
+func TestNodeWithoutTheDataIsNoClosestMatch(t *testing.T) {
+	lacking := api.FilterFailure{FilterResult: api.FilterResult{Filter: api.Filter{Kind: api.FilterVolumeData}}}
+	d := &api.TaskDiagnosis{Nodes: []api.NodeDiagnosis{{Name: "m3", Failures: []api.FilterFailure{lacking}}}}
+	PlainDiagnosis(d)
+	if got := ClosestMatch(d) + d.Nodes[0].Remedy + whatWouldFit(&d.Nodes[0]); got != "" {
+		t.Errorf("got %q", got)
 	}
 }

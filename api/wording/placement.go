@@ -120,9 +120,9 @@ func FitSummary(d *api.TaskDiagnosis, fit int) string {
 }
 
 // ClosestMatch names the node that comes closest to fitting and describes what would have to change. It returns "" if a
-// node fits.
+// node fits, or if no change would help.
 func ClosestMatch(d *api.TaskDiagnosis) string {
-	if d.Nearest < 0 || d.Nearest >= len(d.Nodes) {
+	if d.Nearest < 0 || d.Nearest >= len(d.Nodes) || d.Nodes[d.Nearest].Remedy == "" {
 		return ""
 	}
 	return "Closest match: " + d.Nodes[d.Nearest].Name + ", " + d.Nodes[d.Nearest].Remedy

@@ -71,9 +71,33 @@ func WithRouteFailures(p api.Problem, failures []api.RouteFailure) api.Problem {
 	return p
 }
 
-// SiteImpact says what the visitors of some sites get. lacking has the sites whose own task runs, but depends on one
-// that is down.
-func SiteImpact(down, lacking, failing []string) string {
+// Sites are those that suffer from one problem. Lacking has the sites whose own task runs, but depends on one that is
+// down.
+type Sites struct{ Down, Lacking, Failing []string }
+
+// WithImpact adds what the visitors of the sites get. If a job's problem takes a site down, that becomes its headline:
+// "2 of 2 instances restarted" doesn't sound like an outage.
+func WithImpact(p api.Problem, s Sites) api.Problem {
+	if p.Kind == api.KindRouteFailing { // Its summary says so already.
+		return p
+	}
+	if p.Object == api.ProblemJob && len(s.Down) > 0 {
+		verb := " are down ("
+		if len(s.Down) == 1 {
+			verb = " is down ("
+		}
+		p.Summary = brief.List(s.Down, maxHeadlineSites) + verb + lowerFirst(p.Summary) + ")"
+		if len(s.Down) <= maxHeadlineSites {
+			s.Down = nil
+		}
+	}
+	p.Impact = siteImpact(s.Down, s.Lacking, s.Failing)
+	return p
+}
+
+const maxHeadlineSites = 2
+
+func siteImpact(down, lacking, failing []string) string {
 	var sentences []string
 	add := func(sites []string, one, several string) {
 		if len(sites) == 1 {

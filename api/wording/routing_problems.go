@@ -13,7 +13,7 @@ func ServiceProblem(c api.EndpointCounts, failsOpen bool) string {
 	case c.Healthy > 0:
 		return ""
 	case c.Disconnected > 0:
-		return "no healthy instances on connected nodes; routing traffic to instances on disconnected nodes"
+		return "all healthy instances are on disconnected nodes; routing traffic to them anyway"
 	case c.Unhealthy > 0 && failsOpen:
 		return "all instances are unhealthy; routing traffic to previously healthy instances, if any"
 	case c.Total > 0:

@@ -16,8 +16,8 @@ func TestSchedulerReasons(t *testing.T) {
 		"its replacement was not healthy on n2 within 5m, will retry after moving the other instances": reason.NewNotHealthy.New("n2", 5*time.Minute),
 
 		"web[0] failed and will not be rescheduled": reason.NotPlacedAgain.New("web[0]", 0, ""),
-		"web[0] and 2 other instances failed and will not be rescheduled: restart limit reached, " +
-			"rescheduling is disabled": reason.NotPlacedAgain.New("web[0]", 2,
+		"web[0] and 2 other instances failed and will not be rescheduled: it has no restarts left, " +
+			"and rescheduling is off": reason.NotPlacedAgain.New("web[0]", 2,
 			reason.ReschedulingOff.New()),
 		"preempting a[0], a[1] and 3 more":             reason.Preempting.New(0, 5, []string{"a[0]", "a[1]"}),
 		"preempting a[0] to make room for 2 instances": reason.Preempting.New(2, 1, []string{"a[0]"}),

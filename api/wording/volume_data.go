@@ -269,7 +269,7 @@ func DrainedDataProblem(b *api.VolumeBinding, n *api.Node) api.Problem {
 func UnreachableWriterProblem(l *api.WriteLock, node string) api.Problem {
 	return api.Problem{Kind: api.KindDataUnreachable, Job: l.Job, NodeID: l.NodeID,
 		Object: api.ProblemVolume, Name: l.Directory, Severity: api.SeverityError,
-		Summary: "Job " + l.Job + " waits for its last writer",
+		Summary: "Job " + l.Job + " waits until its old instance is known to have stopped",
 		Reason:  fmt.Sprintf("An instance on %s may still write to shared directory %s.", l.NodeName, l.Directory),
 		Hint:    LostMachineAdvice(node) + "."}
 }

@@ -25,7 +25,7 @@ type ProblemRecord struct {
 	// The rest describes the latest message to the receiver.
 	Summary  string       `json:",omitempty"` // quoted when the problem ends, as the facts are gone by then
 	Severity api.Severity `json:",omitempty"`
-	Told     []string     `json:",omitempty"` // the kinds, sites and consequences that were already reported; sorted
+	Told     []string     `json:",omitempty"` // the facts that were already reported, such as sites; sorted
 	ToldAt   time.Time    `json:",omitzero"`
 	Ended    bool         `json:",omitempty"` // the record only remains to recognize flapping
 	Returns  int          `json:",omitempty"` // how often the problem has come back soon after it had ended

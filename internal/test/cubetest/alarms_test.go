@@ -140,7 +140,7 @@ func TestOlderFailureIsNoConsequence(t *testing.T) {
 		s.errors[1].Store(100)
 		time.Sleep(3 * time.Minute)
 		s.Clients[0].Crash()
-		s.listsProblems(3*time.Minute, "node-down n1 (not-placed web)", "route-failing web")
+		s.listsProblems(3*time.Minute, "route-failing web", "node-down n1 (not-placed web)")
 	})
 }
 

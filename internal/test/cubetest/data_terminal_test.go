@@ -125,8 +125,8 @@ func lossesIn(r *http.Response) []api.Loss {
 	kinds := map[api.RecoveryAction]api.LossKind{api.RecoverRestore: api.LossReplaced,
 		api.RecoverEmpty: api.LossReleased, api.RecoverSeed: api.LossReleased, api.RecoverDrop: api.LossNodeRemoved}
 	for _, step := range body.Steps {
-		body.Losses = append(body.Losses, api.Loss{Kind: kinds[step.Action], Name: step.Volume, Since: step.Until,
-			Data: api.VolumeData{NodeName: body.NodeName}})
+		body.Losses = append(body.Losses, api.Loss{Kind: kinds[step.Action], Name: step.Consent(), Since: step.Until,
+			Trashed: step.Trashed, Data: api.VolumeData{Volume: step.Volume, NodeName: body.NodeName}})
 	}
 	return body.Losses
 }
@@ -139,6 +139,9 @@ func (o *operator) consentsIn(line string) (accepted []*consent) {
 	for _, l := range o.asked {
 		if !strings.Contains(line+" ", "-accept-loss "+l.Name+" ") {
 			continue
+		}
+		if l.Trashed != "" { // The model knows a copy in the trash by its volume.
+			l.Name = l.Data.Volume
 		}
 		c := &consent{kind: string(l.Kind), volume: l.Name, machine: l.Data.NodeName, since: l.Since,
 			path: when(l.Kind == api.LossCovered, l.Path), permanent: l.Permanent, given: time.Now()}

@@ -64,7 +64,7 @@ func TestReschedule(t *testing.T) {
 					failed = allocs[round]
 					return nil
 				})
-			if failed.Phase != api.PhaseFailed || failed.Message != "exit code 3; restart limit reached (1 in 10m)" {
+			if failed.Phase != api.PhaseFailed || failed.Message != "exit code 3; failed 2 times in 10m, giving up" {
 				t.Errorf("phase %v: %q", failed.Phase, failed.Message)
 			}
 			if slices.Contains(visited, failed.NodeName) {

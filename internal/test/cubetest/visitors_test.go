@@ -148,10 +148,16 @@ func (c *Cluster) shows(job, status, problem string, within time.Duration) {
 		if err != nil {
 			return err
 		}
-		shown := []*api.Problem{nil, page.Jobs[0].Problem, detail.Summary.WorkProblem}
-		listed := withConsequences(cluster.Problems)
-		if i := slices.IndexFunc(listed, func(p api.Problem) bool { return p.Name == job }); i >= 0 {
-			shown[0] = &listed[i]
+		ownIn := func(list ...api.Problem) *api.Problem {
+			listed := withConsequences(list)
+			if i := slices.IndexFunc(listed, func(p api.Problem) bool { return p.Name == job }); i >= 0 {
+				return &listed[i]
+			}
+			return nil
+		}
+		shown := []*api.Problem{ownIn(cluster.Problems...), nil, detail.Summary.WorkProblem}
+		if p := page.Jobs[0].Problem; p != nil {
+			shown[1] = ownIn(*p)
 		}
 		for i, p := range shown {
 			if detail.Summary.Status != status || (p == nil) != (problem == "") ||

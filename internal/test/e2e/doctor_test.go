@@ -102,6 +102,6 @@ func TestDoctor(t *testing.T) {
 	for i := range 200 {
 		_ = os.Mkdir(filepath.Join(disk, fmt.Sprint(i)), 0o700) // fails once the inodes are used up
 	}
-	f.comesToSay(generous, "n2: the disk at "+disk+" has no inodes left", "node", "status")
+	f.comesToSay(generous, "On n2, the disk at "+disk+" has no inodes left", "node", "status")
 	f.says(255, `unknown check "disks"`, "operator", "doctor", "-ignore", "disks")
 }

@@ -237,7 +237,7 @@ func TestOnlyServerDiskFull(t *testing.T) {
 		exhaust(t, filepath.Join(disk, fmt.Sprint("fill", i)))
 		f.setSecret(0, fmt.Sprint("s", i), strings.Repeat(rand.Text(), 500))
 	}
-	f.comesToSay(generous, "n1: the disk at "+disk+" is full", "node", "status")
+	f.comesToSay(generous, "On n1, the disk at "+disk+" is full", "node", "status")
 	f.does("logs", "web")
 	f.does("exec", "web", "--", "/hello", "-listen", "none", "-exit-after", "0s")
 	f.does("task", "stop", "-purge", "web")

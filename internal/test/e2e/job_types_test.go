@@ -125,7 +125,7 @@ task "web" {
     attempts = 1
     delay    = "100ms"
     mode     = "fail"
-  }`, "web[0]: exceeded max_run_duration (1s); restart limit reached (1 in 24h)", 1)
+  }`, "web[0]: exceeded max_run_duration (1s); failed 2 times in 24h, giving up", 1)
 }
 
 // leapDay returns the date of a future February 29, where 0 is the next one.

@@ -54,7 +54,7 @@ func TestReschedule(t *testing.T) {
 	f.join("n2", "127.0.9.23")
 	f.does("task", "run", "-detach", write(t, "web.hcl", fmt.Sprintf(crashingTask, helloimage.Tag)))
 
-	f.comesToSay(generous, "web[0]: exit code 3; restart limit reached (1 in 10m)", "task", "status", "web")
+	f.comesToSay(generous, "web[0]: exit code 3; failed 2 times in 10m, giving up", "task", "status", "web")
 	first := f.instance("web[0]")
 	f.comesToSay(generous, "web: 1 of 1 instance not placed: web[0] failed: rescheduling in ", "task", "status", "web")
 	f.comesToSay(generous, "(attempt 1 of 2)", "task", "explain", "web")
@@ -64,7 +64,7 @@ func TestReschedule(t *testing.T) {
 		}
 		return nil
 	})
-	f.comesToSay(generous, "web[0] failed and will not be rescheduled: restart limit and reschedule limit reached",
+	f.comesToSay(generous, "web[0] failed and will not be rescheduled: it has no tries left",
 		"task", "status", "web")
 	if allocs, _, err := f.up().JobAllocations(t.Context(), "web", api.Query{}); err != nil || len(allocs) != 3 {
 		t.Errorf("%d instances were placed (%v), want 3", len(allocs), err)

@@ -117,13 +117,14 @@ test('a crashing instance is explained in the list, on its page and in the timel
 
   const page = await open(t, cluster, '/ui/jobs');
   await row(page, 'mailer').getByText('out of memory').first().waitFor();
-  await showsRows(page, ['mailer', 'analytics', 'api']);
+  await showsRows(page, ['mailer', 'api', 'analytics']);
+  await row(page, 'api').getByText('api.example.com: Not reachable from outside').waitFor();
   await checkPage(page, 'jobs');
   await page.getByLabel('Search by name').fill('a');
   await page.getByRole('button', { name: 'Need attention' }).click();
-  await showsRows(page, ['mailer']);
+  await showsRows(page, ['mailer', 'api']);
   await page.reload();
-  await showsRows(page, ['mailer']);
+  await showsRows(page, ['mailer', 'api']);
 
   await link(page, 'mailer').click();
   await page.getByText('Raise memory in its resources block').waitFor();
@@ -200,6 +201,7 @@ test('scale, restart, revert, stop and start', async (t) => {
   const memory = async () => (await cluster.api('/v1/jobs/web')).Job.Tasks[0].Resources.Memory;
   const page = await open(t, cluster, '/ui/jobs/web');
   const dialog = page.getByRole('dialog');
+  await page.getByText(/3f2a9c1\s+Use more memory/).waitFor();
 
   // Somebody else changes the job while the dialog is open.
   await button(page, 'Scale').click();
@@ -398,4 +400,20 @@ test('a restart of several tasks needs a choice, and mentions downtime', async (
   await dialog.getByRole('combobox').selectOption('All tasks');
   await button(dialog, 'Restart').click();
   await deployed('pair', 2);
+});
+
+test('the page of a job blames its dead machine, with the advice of the overview', async (t) => {
+  const fleet = await addSimulatedNodes(cluster, 1, { Memory: 4096, first: 90 });
+  fleets.push(fleet);
+  const more = 'constraint {\n attribute = "node.name"\n value = "node-00090"\n}';
+  await cluster.submit(task('pinned', { more }));
+  await deployed('pinned', 1);
+  const page = await open(t, cluster, '/ui/jobs/pinned');
+  await link(page, '1 running').waitFor();
+
+  await fleet.kill();
+  await page.getByText('Node node-00090: Node is down.').waitFor();
+  await page.getByText('cube node recover node-00090').waitFor();
+  await page.getByRole('list', { name: 'Consequences' }).getByText('1 of 1 instance not placed').waitFor();
+  await checkPage(page, 'job-machine-down');
 });

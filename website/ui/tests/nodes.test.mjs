@@ -206,7 +206,9 @@ test('a killed node appears on the overview, and the timeline says what moved an
   t.diagnostic(`the overview showed the problem ${Date.now() - downAt} ms after the API`);
 
   await problem.getByRole('link', { name: 'n2' }).click();
-  await page.getByText('This node is down: ').waitFor();
+  await page.getByRole('heading', { name: 'n2', exact: true }).waitFor();
+  await page.getByText('Node is down.').waitFor();
+  await page.getByText('cube node recover n2').first().waitFor();
   assert.equal(await button(page, 'Drain').getAttribute('title'), 'The node is down');
   await checkPage(page, 'node-down');
 

@@ -3,7 +3,6 @@ package doctor
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -51,29 +50,6 @@ func checkResponses(f *Facts, found *findings) {
 			found.add(late, m.Name, "")
 		case m.Error != "" && m.Server.Trouble == "": // otherwise, the cluster status already reports it
 			found.add(silent, m.Name, "%s", m.Error)
-		}
-	}
-}
-
-func checkNodeHealth(f *Facts, found *findings) {
-	unhealthy := warning("Node reports a problem", "Some instances may fail to start or run on the node.",
-		"Fix the reported problem, then verify with 'cube node status'.")
-	for _, m := range f.Nodes {
-		if m.Node.Status != api.NodeReady && !m.Node.Unhealthy() {
-			continue
-		}
-		n := *m.Node
-		drivers := slices.Collect(maps.Values(n.Drivers))
-		hasDriver := slices.ContainsFunc(drivers, func(d api.DriverInfo) bool { return d.Healthy })
-		if hasDriver && !n.Drivers[api.DefaultDriver].Detected && !f.Dev {
-			n.Drivers = maps.Clone(n.Drivers)
-			delete(n.Drivers, api.DefaultDriver) // The node is meant to run without Docker.
-		}
-		inStatus := wording.UnsupportedSetupProblems(&n) // statusProblems reports these.
-		for _, problem := range wording.NodeProblems(&n, false) {
-			if !slices.ContainsFunc(inStatus, func(p api.Problem) bool { return p.Line() == problem }) {
-				found.add(unhealthy, m.Name, "%s", problem)
-			}
 		}
 	}
 }

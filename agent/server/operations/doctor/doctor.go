@@ -79,7 +79,6 @@ func checks() []check {
 		{"volume", statusProblems(api.ProblemVolume), always},
 		{"namespace", statusProblems(api.ProblemNamespace), always},
 		{"no-response", checkResponses, always},
-		{"node-health", checkNodeHealth, always},
 
 		{"voters", checkVoters, production},
 		{"shared-machine", checkSharedMachine, production},

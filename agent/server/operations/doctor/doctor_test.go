@@ -116,11 +116,9 @@ func faults() []fault {
 			c.n1.Facts, c.n1.Error = nil, "timeout"
 		}},
 		{"warning no-response n2", "", "again", func(c cluster) { c.n2.Facts, c.n2.OutOfTime = nil, true }},
-		{"warning node-health n1", "Docker is not running", "'cube node status'", func(c cluster) {
-			c.n1.Node.Drivers["docker"], c.n1.Facts.Engine = api.DriverInfo{Reason: "Docker is not running"}, nil
-		}},
-		{"warning node-health n1", "left over", "'cube node status'", func(c cluster) {
+		{"warning node n1", "left over", "'cube cluster status'", func(c cluster) {
 			c.n1.Node.Attributes["container.trouble"] = "2 containers are left over"
+			c.problem(wording.NodeTroubleProblems(c.n1.Node, false)[0])
 		}},
 		{"warning voters ", "", "'cube server invite'", func(c cluster) {
 			c.Servers, c.Status.Voters = c.Servers[:1], 1

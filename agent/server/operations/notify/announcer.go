@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -20,6 +21,11 @@ const (
 	aftermath = 5 * time.Minute
 	// recoveryTime is how long a consequence may outlast its cause before it is announced as a problem of its own.
 	recoveryTime = 2 * time.Minute
+	// causeDelay is how long a job's problem must stay worse before it is sent again. By then, Cube has noticed a
+	// machine whose failure is the real cause.
+	causeDelay = 30 * time.Second
+	// causeWindow is how long a new problem counts as the cause of an older one that gets worse.
+	causeWindow = 2 * time.Minute
 
 	// A problem that has come back flapLimit times, each within flapMemory, only ends once it stays away for calmTime.
 	flapLimit  = 2
@@ -86,6 +92,7 @@ type announcer struct {
 	webhook     Webhook
 	causes      map[string]explanation // by the ID of a consequence
 	absences    map[string]time.Time   // by ID: since when a flapping problem has been away
+	worsened    map[string]time.Time   // by ID: since when a job's problem has been worse than its last message says
 	burstFullAt map[string]time.Time   // by source: when it may send a full burst again
 }
 
@@ -98,7 +105,7 @@ type explanation struct {
 
 func newAnnouncer(w Webhook) *announcer {
 	return &announcer{webhook: w, causes: map[string]explanation{}, absences: map[string]time.Time{},
-		burstFullAt: map[string]time.Time{}}
+		worsened: map[string]time.Time{}, burstFullAt: map[string]time.Time{}}
 }
 
 // permissions returns those of the webhook's readers.
@@ -134,18 +141,7 @@ func (a *announcer) next(s *fsm.Snapshot, list []api.Problem, lasts func(id stri
 		return nil
 	}
 	change := &fsm.RecordProblems{Receiver: a.webhook.Name}
-	var opened []news
-	for _, p := range list {
-		if !a.webhook.concerns(p) || !isDue(&p, now) {
-			continue
-		}
-		old := s.ProblemRecord(a.webhook.Name, p.ID)
-		if r, isNews := recordAfter(old, &p, now); isNews {
-			opened = append(opened, news{p, r})
-		} else if len(r.Told) != len(old.Told) && len(change.Put) < maxListed {
-			change.Put = append(change.Put, r)
-		}
-	}
+	opened := a.opened(s, change, list, now)
 	ended := a.ended(s, change, func(id string) bool { return lasts(id) || recovering[id] }, now)
 	a.send(change, opened, now)
 	a.send(change, ended, now)
@@ -153,6 +149,59 @@ func (a *announcer) next(s *fsm.Snapshot, list []api.Problem, lasts func(id stri
 		return nil
 	}
 	return change
+}
+
+// opened returns the problems that are new or have become worse. It also updates change: it records the facts that need
+// no message.
+func (a *announcer) opened(s *fsm.Snapshot, change *fsm.RecordProblems, list []api.Problem,
+	now time.Time) (opened []news) {
+	isOpen := func(id string) bool {
+		r := s.ProblemRecord(a.webhook.Name, id)
+		return r != nil && !r.Ended
+	}
+	worsened := map[string]time.Time{}
+	for _, p := range list {
+		if !a.webhook.concerns(p) || !isDue(&p, now) {
+			continue
+		}
+		old := s.ProblemRecord(a.webhook.Name, p.ID)
+		r, isNews := recordAfter(old, &p, isOpen, now)
+		if !isNews {
+			if len(r.Told) != len(old.Told) && len(change.Put) < maxListed {
+				change.Put = append(change.Put, r)
+			}
+			continue
+		}
+		if p.Object == api.ProblemJob && isOpen(p.ID) {
+			since := cmp.Or(a.worsened[p.ID], now)
+			worsened[p.ID] = since
+			if now.Sub(since) < causeDelay || a.hasNewCause(&p, since, list) {
+				continue
+			}
+		}
+		opened = append(opened, news{p, r})
+	}
+	a.worsened = worsened
+	return opened
+}
+
+// hasNewCause reports whether a job's problem became worse along with a newer problem, which has a message of its own.
+// Sending the old one again would point at the wrong cause. A machine counts even if Cube knows of no link to the job,
+// because most apps don't declare what they depend on.
+func (a *announcer) hasNewCause(p *api.Problem, worsened time.Time, list []api.Problem) bool {
+	return slices.ContainsFunc(list, func(other api.Problem) bool {
+		isNew := other.Since.After(p.Since) && worsened.Sub(other.Since) <= causeWindow
+		if !isNew || !a.webhook.concerns(other) {
+			return false
+		}
+		switch other.Kind {
+		case api.KindNodeDisconnected: // It is about to be down, or to come back.
+			return true
+		case api.KindNodeDown, api.KindNodeUnhealthy, api.KindDiskFull:
+			return other.Severity == api.SeverityError && !other.Planned
+		}
+		return other.Job == p.Job && other.Severity == api.SeverityError && !other.Planned
+	})
 }
 
 // withoutRecovering leaves out the problems that have just lost their cause, and returns the IDs of those causes.
@@ -186,7 +235,11 @@ func (a *announcer) withoutRecovering(list []api.Problem, now time.Time) (rest [
 func factsOf(p *api.Problem) (urgent, consequences []string) {
 	const maxConsequences = 100 // limits the size of a record
 	if p.Severity == api.SeverityError {
-		urgent = append(slices.Clone(p.Sites), "kind "+p.Kind)
+		urgent = append(slices.Clone(p.Sites), "severity error")
+		// These kinds are the last stage of their problem. A change from crashing to unhealthy, say, is no worse.
+		if p.Kind == api.KindNodeDown || p.Kind == api.KindDiskFull || p.Kind == api.KindBackupOverdue {
+			urgent = append(urgent, "kind "+p.Kind)
+		}
 	}
 	if p.Object == api.ProblemJob {
 		return urgent, nil
@@ -204,7 +257,9 @@ func setOf(lists ...[]string) []string {
 }
 
 // recordAfter returns an open problem's next record, and whether it is new or has become worse. old may be nil.
-func recordAfter(old *model.ProblemRecord, p *api.Problem, now time.Time) (r model.ProblemRecord, isNews bool) {
+// isOpen reports whether a problem has had a message of its own.
+func recordAfter(old *model.ProblemRecord, p *api.Problem, isOpen func(id string) bool,
+	now time.Time) (r model.ProblemRecord, isNews bool) {
 	urgent, consequences := factsOf(p)
 	r = model.RecordOf(p)
 	r.Summary = p.Summary
@@ -219,6 +274,7 @@ func recordAfter(old *model.ProblemRecord, p *api.Problem, now time.Time) (r mod
 		return r, true
 	}
 	isNew := func(fact string) bool { return !slices.Contains(old.Told, fact) }
+	isUnheard := func(id string) bool { return isNew(id) && !isOpen(id) }
 	isLate := now.Sub(old.ToldAt) >= aftermath
 	told := setOf(r.Told, old.Told)
 	if p.Kind == api.KindNodeDown && now.Sub(old.ToldAt) >= calmTime {
@@ -226,7 +282,7 @@ func recordAfter(old *model.ProblemRecord, p *api.Problem, now time.Time) (r mod
 		// return.
 		told = r.Told
 	}
-	hasLateConsequence := isLate && slices.ContainsFunc(consequences, isNew)
+	hasLateConsequence := isLate && slices.ContainsFunc(consequences, isUnheard)
 	isNews = slices.ContainsFunc(urgent, isNew) || hasLateConsequence
 	if !isNews {
 		r = *old

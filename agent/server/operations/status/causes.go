@@ -127,11 +127,15 @@ func (c *causes) rootOf(p *api.Problem) *api.Problem {
 	}
 	root := c.rootOf(cause)
 	// A volume blocks its instance for certain, even if something else did before.
-	predatesRoot := !p.Since.IsZero() && root.Since.Sub(p.Since) > detectionLag
-	if predatesRoot && root.Object != api.ProblemVolume {
+	if predates(p.Since, root) && root.Object != api.ProblemVolume {
 		return p
 	}
 	return root
+}
+
+// predates reports whether something began too early to follow from a cause. It is false if its start is unknown.
+func predates(began time.Time, cause *api.Problem) bool {
+	return !began.IsZero() && cause.Since.Sub(began) > detectionLag
 }
 
 // causeOf returns nil if Cube knows no other problem that explains p.
@@ -158,7 +162,7 @@ func (c *causes) causeOf(p *api.Problem) *api.Problem {
 	case api.KindUpdateFailed: // If one of the job's tasks fails, that problem explains the failed update.
 		return c.failureOf(p.Name, "")
 	case api.KindRouteFailing:
-		return cmp.Or(c.lastEdge, c.outageOf(p.Name, p.Task), c.dependencyOf(p.Name, p.Task))
+		return cmp.Or(c.lastEdge, c.siteOutageOf(p.Name, p.Task, p.Since), c.dependencyOf(p.Name, p.Task))
 	case api.KindDataDir:
 		return c.fullDisks[p.Name]
 	case api.KindRunMissed:
@@ -223,7 +227,28 @@ func (c *causes) outageOf(job, task string) *api.Problem {
 	if state.serves {
 		return nil
 	}
+	// A crash stays in the list for a while. If the task's machine has failed since, that is why it is down now.
+	if own != nil && state.machine != nil && state.machine.Since.After(own.Since) && isCrash(own) {
+		return state.machine
+	}
 	return cmp.Or(own, state.machine, state.volume)
+}
+
+func isCrash(p *api.Problem) bool {
+	return p.Kind == api.KindCrashing || p.Kind == api.KindRestarted || p.Kind == api.KindOutOfMemory
+}
+
+// siteOutageOf is like outageOf for a task that serves a site, which may be known to have failed at the given time. If
+// the task had a problem before, but its site only failed along with a dependency, that dependency is the cause.
+func (c *causes) siteOutageOf(job, task string, failedAt time.Time) *api.Problem {
+	own, dependency := c.outageOf(job, task), c.dependencyOf(job, task)
+	if own == nil || !c.stopsInstances(dependency) {
+		return own
+	}
+	if root := c.rootOf(dependency); root.Since.After(c.rootOf(own).Since) && !predates(failedAt, root) {
+		return dependency
+	}
+	return own
 }
 
 // dependencyOf returns the outage of a task that the given one depends on, or nil.
@@ -315,9 +340,6 @@ func (c *causes) machineOf(row *model.AllocationRow) *api.Problem {
 
 const maxSites = 100
 
-// siteLists has the arguments of wording.SiteImpact.
-type siteLists struct{ down, lacking, failing []string }
-
 // addSites tells each cause which sites suffer from it. It doesn't wait for the edges, which only notice if a site has
 // visitors.
 func (c *causes) addSites(reader *api.Permissions, all []api.Problem) {
@@ -329,7 +351,7 @@ func (c *causes) addSites(reader *api.Permissions, all []api.Problem) {
 			reported[[2]string{p.Name, p.Task}] = &all[i]
 		}
 	}
-	lists := map[*api.Problem]*siteLists{}
+	lists := map[*api.Problem]*wording.Sites{}
 	for j := range c.RoutedJobs() {
 		summary := c.Summary(j.Name)
 		healthy := !troubled[j.Name] && summary.Healthy >= summary.Desired
@@ -343,19 +365,18 @@ func (c *causes) addSites(reader *api.Permissions, all []api.Problem) {
 		}
 	}
 	for p, l := range lists {
-		p.Sites = slices.Concat(l.down, l.lacking, l.failing)
+		p.Sites = slices.Concat(l.Down, l.Lacking, l.Failing)
 		p.Sites = p.Sites[:min(len(p.Sites), maxSites)]
-		if p.Kind != api.KindRouteFailing { // Its summary says so already.
-			p.Impact = wording.SiteImpact(l.down, l.lacking, l.failing)
-		}
+		p.SitesDown = len(l.Down)
+		*p = wording.WithImpact(*p, *l)
 	}
 }
 
 // addSite lists a site under its cause, if it suffers. reported is the edges' report about its task, or nil.
-func (c *causes) addSite(lists map[*api.Problem]*siteLists, site api.RouteClaim, reported *api.Problem) {
-	listsOf := func(p *api.Problem) *siteLists {
+func (c *causes) addSite(lists map[*api.Problem]*wording.Sites, site api.RouteClaim, reported *api.Problem) {
+	listsOf := func(p *api.Problem) *wording.Sites {
 		root := c.rootOf(p)
-		lists[root] = cmp.Or(lists[root], &siteLists{})
+		lists[root] = cmp.Or(lists[root], &wording.Sites{})
 		return lists[root]
 	}
 	failures := c.RouteFailures(site.Job)
@@ -363,16 +384,16 @@ func (c *causes) addSite(lists map[*api.Problem]*siteLists, site api.RouteClaim,
 	if i >= 0 && reported != nil {
 		l := listsOf(reported)
 		if failures[i].Down {
-			l.down = append(l.down, site.Name)
+			l.Down = append(l.Down, site.Name)
 		} else {
-			l.failing = append(l.failing, site.Name)
+			l.Failing = append(l.Failing, site.Name)
 		}
-	} else if p := cmp.Or(c.lastEdge, c.outageOf(site.Job, site.Task)); c.stopsInstances(p) {
+	} else if p := cmp.Or(c.lastEdge, c.siteOutageOf(site.Job, site.Task, time.Time{})); c.stopsInstances(p) {
 		l := listsOf(p)
-		l.down = append(l.down, site.Name)
+		l.Down = append(l.Down, site.Name)
 	} else if p := c.dependencyOf(site.Job, site.Task); c.stopsInstances(p) {
 		l := listsOf(p)
-		l.lacking = append(l.lacking, site.Name)
+		l.Lacking = append(l.Lacking, site.Name)
 	}
 }
 

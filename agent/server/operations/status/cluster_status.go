@@ -40,13 +40,7 @@ func (s *Service) ClusterStatus(ctx context.Context, q api.Query) (*api.ClusterS
 
 // summary returns the status without the problems, and the state that it describes.
 func (s *Service) summary(ctx context.Context, q api.Query) (*api.ClusterStatus, *fsm.Snapshot, api.ReadMeta, error) {
-	if q.Wait == 0 || q.Wait > statusRefresh {
-		q.Wait = statusRefresh
-	}
-	snapshot, meta, err := replica.Read(ctx, s.replica, q, replica.Lookup[*fsm.Snapshot]{
-		Keys: replica.StaticKeys(fsm.WatchKey{Table: fsm.TableAny}),
-		Get:  func(snapshot *fsm.Snapshot) (*fsm.Snapshot, error) { return snapshot, nil },
-	})
+	snapshot, meta, err := s.readState(ctx, q)
 	if err != nil {
 		return nil, nil, api.ReadMeta{}, err
 	}
@@ -71,6 +65,17 @@ func (s *Service) summary(ctx context.Context, q api.Query) (*api.ClusterStatus,
 		out.IfMachineDies = forecastLosses(p, snapshot, out, loss.outages, s.nodeOf, s.replica.Time())
 	}
 	return out, snapshot, meta, nil
+}
+
+// readState returns the state. A blocking query waits for any change, but no longer than statusRefresh.
+func (s *Service) readState(ctx context.Context, q api.Query) (*fsm.Snapshot, api.ReadMeta, error) {
+	if q.Wait == 0 || q.Wait > statusRefresh {
+		q.Wait = statusRefresh
+	}
+	return replica.Read(ctx, s.replica, q, replica.Lookup[*fsm.Snapshot]{
+		Keys: replica.StaticKeys(fsm.WatchKey{Table: fsm.TableAny}),
+		Get:  func(snapshot *fsm.Snapshot) (*fsm.Snapshot, error) { return snapshot, nil },
+	})
 }
 
 // connected returns a function that reports whether a node has a session. Only the leader knows all sessions.

@@ -35,7 +35,7 @@ func (s *Service) collect(ctx context.Context, snapshot *fsm.Snapshot, servers *
 	known []api.Problem) []api.Problem {
 	p, now, connected := api.PermissionsFrom(ctx), s.replica.Time(), s.connected()
 	bindings := snapshot.AllVolumeBindings()
-	all := slices.Concat(s.serverProblems(snapshot, servers), nodeProblems(snapshot, connected, now),
+	all := slices.Concat(s.serverProblems(snapshot, servers), s.nodeProblems(snapshot, connected, now),
 		tunnelProblems(liveNodes(snapshot, connected)), known,
 		view.CopyProblems(p, snapshot, func(*api.NodeVolume) bool { return true }),
 		view.StartedEmptyProblems(p, snapshot, now), view.OutageProblems(p, snapshot, bindings),
@@ -76,15 +76,30 @@ func (s *Service) arrange(ctx context.Context, snapshot *fsm.Snapshot, all []api
 		}
 	}
 	list := groupByCause(api.PermissionsFrom(ctx), snapshot, all)
+	slices.SortStableFunc(list, func(a, b api.Problem) int { return compareUrgency(&a, &b) })
+	return list
+}
+
+// compareUrgency puts the sites that are down first, then errors, and machines before jobs. Only the lack of a leader
+// comes earlier, because the rest is then out of date, and its advice can't be followed.
+func compareUrgency(a, b *api.Problem) int {
+	first := func(has func(*api.Problem) bool) int {
+		switch {
+		case has(a) == has(b):
+			return 0
+		case has(a):
+			return -1
+		}
+		return 1
+	}
 	objects := []api.ProblemObject{api.ProblemServer, api.ProblemNode, api.ProblemVolume, api.ProblemJob,
 		api.ProblemRoute, api.ProblemNamespace, api.ProblemToken}
-	slices.SortStableFunc(list, func(a, b api.Problem) int {
-		bySeverity := cmp.Compare(a.Severity, b.Severity)
-		byObject := slices.Index(objects, a.Object) - slices.Index(objects, b.Object)
-		withSitesFirst := min(1, len(b.Sites)) - min(1, len(a.Sites))
-		return cmp.Or(bySeverity, byObject, withSitesFirst)
-	})
-	return list
+	return cmp.Or(
+		first(func(p *api.Problem) bool { return p.Kind == api.KindNoLeader }),
+		first(func(p *api.Problem) bool { return p.SitesDown > 0 }),
+		cmp.Compare(a.Severity, b.Severity),
+		first(func(p *api.Problem) bool { return len(p.Sites) > 0 }),
+		slices.Index(objects, a.Object)-slices.Index(objects, b.Object))
 }
 
 // shorten cuts a list of problems down to what a screen shows. It modifies all.
@@ -159,15 +174,16 @@ func (s *Service) nodeOf(snapshot *fsm.Snapshot, server *api.ServerStatus) strin
 	return ""
 }
 
-func nodeProblems(s *fsm.Snapshot, connected func(node string) bool, now time.Time) (found []api.Problem) {
-	lost := s.LostNodes()
+func (s *Service) nodeProblems(snapshot *fsm.Snapshot, connected func(node string) bool,
+	now time.Time) (found []api.Problem) {
+	lost := snapshot.LostNodes()
 	hasEdge := false
-	for n := range s.Nodes() {
+	for n := range snapshot.Nodes() {
 		if n.Status != api.NodeDown && n.PublicEdge() {
 			hasEdge = true
 		}
 	}
-	for n := range s.Nodes() {
+	for n := range snapshot.Nodes() {
 		unhealthy, hasFault := unhealthyNodeProblem(n)
 		switch {
 		case n.Status == api.NodeDown:
@@ -185,6 +201,10 @@ func nodeProblems(s *fsm.Snapshot, connected func(node string) bool, now time.Ti
 		}
 		found = append(found, wording.NodeDiskProblems(n)...) // A disk doesn't get better when its node goes down.
 		found = append(found, wording.UnsupportedSetupProblems(n)...)
+		if n.Status != api.NodeDown {
+			// Other nodes may be meant to run without Docker, but a development agent is there to run the examples.
+			found = append(found, wording.NodeTroubleProblems(n, s.cfg.Dev)...)
+		}
 	}
 	slices.SortStableFunc(found, func(a, b api.Problem) int { return cmp.Compare(a.Name, b.Name) })
 	return found

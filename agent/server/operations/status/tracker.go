@@ -43,6 +43,7 @@ type tracker struct {
 	leadership *replica.Leadership
 	checks     *routineChecks
 	servers    atomic.Pointer[api.ClusterStatus] // the latest result of addServers; never nil
+	list       atomic.Pointer[[]api.Problem]     // the result of the latest pass; nil before the first
 	wake       signal.Broadcast                  // notified while a voter is unhealthy
 
 	mu   sync.Mutex
@@ -131,6 +132,7 @@ func (t *tracker) pass(ctx context.Context, snapshot *fsm.Snapshot, now time.Tim
 	found := collect(ctx)
 	change := t.update(snapshot, found, now)
 	all := s.arrange(ctx, snapshot, found)
+	t.list.Store(&all)
 	cost := time.Since(start)
 
 	err = s.cfg.Announce(t.leadership, notify.Problems{

@@ -37,11 +37,3 @@ func (s *Service) volumeProblems(ctx context.Context, snapshot *fsm.Snapshot, j 
 	slices.SortStableFunc(all, func(a, b api.Problem) int { return cmp.Compare(a.Severity, b.Severity) })
 	return all[:min(len(all), api.MaxProblems)]
 }
-
-func (s *Service) worstDataProblem(ctx context.Context, snapshot *fsm.Snapshot, j *api.Job) *api.Problem {
-	all := s.volumeProblems(ctx, snapshot, j)
-	if len(all) > 0 {
-		return &all[0]
-	}
-	return nil
-}

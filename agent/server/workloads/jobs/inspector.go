@@ -66,20 +66,6 @@ func (in *inspector) problems() (found []api.Problem) {
 	return found
 }
 
-// problem returns the most important of the job's problems. For example, a crashing database takes precedence over a
-// task that waits for it.
-func (in *inspector) problem(j *api.Job) (p api.Problem, found bool) {
-	summary := in.Summary(j.Name)
-	if all := in.taskProblems(j, &summary); len(all) > 0 {
-		p, found = all[0], true
-	}
-	work := workProblem(in.Snapshot, j, &summary, in.now)
-	if work != nil && (p.Severity != api.SeverityError || in.ReleaseWait(j).Failed) {
-		return *work, true
-	}
-	return wording.WithRouteFailures(p, summary.RouteFailures), found
-}
-
 // taskProblems returns the worst problem of each task, and that of the deployment. Errors come first.
 func (in *inspector) taskProblems(j *api.Job, summary *api.JobSummary) (found []api.Problem) {
 	if j.Stopped || j.Launches() {
@@ -112,7 +98,9 @@ func (in *inspector) taskProblems(j *api.Job, summary *api.JobSummary) (found []
 	}
 	if in.deploymentNeedsUser(j, summary) {
 		add("", wording.DeploymentProblem(in.Deployment(j.Name)))
-		waiting = nil // They wait for the deployment.
+		// They wait for the deployment, unless the lack of any node is why it has failed.
+		hasNodes := func(e *api.Explanation) bool { return !reason.Has(e.Note, reason.NoNodes) }
+		waiting = slices.DeleteFunc(waiting, hasNodes)
 	}
 	for _, e := range waiting {
 		add(e.Task, wording.DuringUpdate(wording.NotPlacedProblem(j, e, nil), summary))

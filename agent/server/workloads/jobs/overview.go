@@ -18,14 +18,9 @@ func (s *Service) JobOverview(ctx context.Context, name string, q api.Query) (*a
 		q.Wait = ProblemRefresh
 	}
 	return readJob(ctx, s, name, q, func(snapshot *fsm.Snapshot, job *api.Job) (*api.JobOverview, error) {
-		problem := cmp.Or( // The most important comes first.
-			problemOf(s.newJobInspector(snapshot), job),
-			s.worstDataProblem(ctx, snapshot, job),
-			wording.UnconfirmedProblem(name, s.unconfirmed(snapshot, name)),
-			s.images.MixedImages(name),
-		)
 		o := &api.JobOverview{
-			JobRow:        jobRow(snapshot, job, problem),
+			JobRow:        jobRow(snapshot, job),
+			Commit:        job.Commit(),
 			SubmittedBy:   job.SubmittedBy,
 			Origin:        wording.Reason(job.Provenance()),
 			Tasks:         taskOverviews(snapshot, job),
@@ -60,7 +55,7 @@ func taskOverviews(snapshot *fsm.Snapshot, job *api.Job) []api.TaskOverview {
 	tasks := map[string]*api.TaskOverview{}
 	for _, t := range job.Tasks {
 		tasks[t.Name] = &api.TaskOverview{Name: t.Name, Runs: cmp.Or(api.ShortImage(t.Image), t.Command),
-			States: map[api.InstanceState]int{}}
+			Label: wording.TaskRuns(job, t), States: map[api.InstanceState]int{}}
 		if !job.Type.EveryNode() {
 			tasks[t.Name].Count = job.CountOf(t)
 		}

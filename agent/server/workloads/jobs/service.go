@@ -3,6 +3,8 @@
 package jobs
 
 import (
+	"context"
+
 	"cube/agent/server/core/audit"
 	"cube/agent/server/core/dispatcher"
 	"cube/agent/server/core/keyring"
@@ -17,6 +19,8 @@ import (
 	"cube/agent/server/workloads/autoscale"
 	"cube/agent/server/workloads/conflicts"
 	"cube/agent/server/workloads/scheduling"
+	"cube/api"
+	"cube/fsm"
 	"cube/internal/lib/sysmem"
 )
 
@@ -38,8 +42,15 @@ type Service struct {
 	images     *images.Service
 	conflicts  *conflicts.Service
 
-	memory int64 // the machine's
+	problemsByJob ProblemSource
+	memory        int64 // the machine's
 }
+
+// ProblemSource returns the entries of the cluster's list of problems that concern each job, worst first.
+type ProblemSource func(context.Context, *fsm.Snapshot) (map[string][]api.Problem, error)
+
+// TakeProblemsFrom must be called before the service is used. The list's owner is built later, as it needs all others.
+func (s *Service) TakeProblemsFrom(source ProblemSource) { s.problemsByJob = source }
 
 // New returns the service.
 func New(r *replica.Replica, keyring *keyring.Service, audit *audit.Service, dispatcher *dispatcher.Service,

@@ -11,7 +11,6 @@ import (
 	"cube/agent/server/core/replica"
 	"cube/agent/server/core/view"
 	"cube/api"
-	"cube/api/wording"
 	"cube/fsm"
 )
 
@@ -37,10 +36,10 @@ func (s *Service) JobSummaries(ctx context.Context, f api.JobFilter, q api.Query
 		Get: func(snapshot *fsm.Snapshot) (*api.JobPage, error) {
 			page := &api.JobPage{Jobs: []api.JobRow{}, Statuses: map[string]int{}}
 			search := strings.ToLower(f.Search) // Job names are lowercase.
-			inspector := s.newJobInspector(snapshot)
-			inspector.diagnoses = maxDiagnoses // Skip all diagnoses. They only serve hints, which the list omits.
-			refusals := s.refusals.Explainer(ctx, snapshot)
-			unconfirmed := s.allUnconfirmed(snapshot)
+			problems, err := s.problemsByJob(ctx, snapshot)
+			if err != nil {
+				return nil, err
+			}
 			var matches []listedJob
 			namespaces := map[string]bool{}
 			for j := range snapshot.Jobs() {
@@ -52,9 +51,7 @@ func (s *Service) JobSummaries(ctx context.Context, f api.JobFilter, q api.Query
 				if otherNamespace || !strings.Contains(j.Name, search) {
 					continue
 				}
-				l := listJob(inspector, j)
-				l.problem = cmp.Or(refusals.Problem(j.Name, l.problem), s.worstDataProblem(ctx, snapshot, j),
-					wording.UnconfirmedProblem(j.Name, unconfirmed[j.Name]), s.images.MixedImages(j.Name))
+				l := listJob(snapshot, j, problems[j.Name])
 				page.Statuses[l.status]++
 				if l.problem != nil {
 					page.Problems++
@@ -69,7 +66,8 @@ func (s *Service) JobSummaries(ctx context.Context, f api.JobFilter, q api.Query
 			page.Namespaces = slices.Sorted(maps.Keys(namespaces))
 			edges := s.ingress.EdgeViews(snapshot)
 			for _, l := range view.PageOf(matches, q) {
-				row := jobRow(snapshot, l.job, l.problem)
+				row := jobRow(snapshot, l.job)
+				row.Problem = l.problem
 				if !l.job.Stopped && len(l.job.RouteClaims()) > 0 {
 					row.Addresses = mainAddress(s.ingress.RouteViews(snapshot, l.job, edges))
 				}
@@ -99,38 +97,15 @@ func listedUnder(snapshot *fsm.Snapshot, j *api.Job) string {
 	return j.Parent
 }
 
-func listJob(in *inspector, j *api.Job) listedJob {
-	summary := in.Summary(j.Name)
-	l := listedJob{job: j, status: summary.Status}
-	// Most jobs are fully healthy, so check the counters first to avoid scanning their instances.
-	fullyHealthy := summary.Status == api.JobRunning && summary.Healthy >= summary.Desired
-	if !fullyHealthy || j.GetsTokens() {
-		l.problem = problemOf(in, j)
-		if l.problem != nil {
-			l.problem.Hint = ""
-		}
+func listJob(snapshot *fsm.Snapshot, j *api.Job, problems []api.Problem) listedJob {
+	l := listedJob{job: j, status: snapshot.Summary(j.Name).Status}
+	if len(problems) > 0 {
+		first := problems[0]
+		first.Hint = ""
+		first.Consequences = first.Consequences[:min(len(first.Consequences), api.MaxProblems)]
+		l.problem = &first
 	}
 	return l
-}
-
-func (s *Service) newJobInspector(snapshot *fsm.Snapshot) *inspector {
-	return &inspector{Snapshot: snapshot, options: s.scheduling.Options(nil),
-		now: s.replica.Time(), fine: map[string]uint64{}}
-}
-
-// problemOf returns the job's problem, or nil if there is none. For a job that launches child jobs, it checks the most
-// recent child.
-func problemOf(in *inspector, j *api.Job) *api.Problem {
-	if last := lastRun(in.Snapshot, j); last != nil && !j.Stopped {
-		summary := in.Summary(j.Name)
-		if workProblem(in.Snapshot, j, &summary, in.now) == nil { // The parent's own problem comes first.
-			j = in.Job(last.Name)
-		}
-	}
-	if p, ok := in.problem(j); ok {
-		return &p
-	}
-	return nil
 }
 
 // sortJobs puts jobs in the requested order. The input must be sorted by name.
@@ -171,8 +146,8 @@ func lastRun(snapshot *fsm.Snapshot, j *api.Job) (last *api.JobSummary) {
 	return last
 }
 
-func jobRow(snapshot *fsm.Snapshot, j *api.Job, problem *api.Problem) api.JobRow {
-	row := api.JobRow{JobSummary: snapshot.Summary(j.Name), Problem: problem, LastRun: lastRun(snapshot, j)}
+func jobRow(snapshot *fsm.Snapshot, j *api.Job) api.JobRow {
+	row := api.JobRow{JobSummary: snapshot.Summary(j.Name), LastRun: lastRun(snapshot, j)}
 	if j.Periodic != nil && !j.Stopped {
 		row.NextRun, _ = j.Periodic.Next(time.Now()) // NextRun stays unset if the time zone is unknown.
 	}

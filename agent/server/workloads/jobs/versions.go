@@ -80,18 +80,31 @@ func (s *Service) JobChanges(ctx context.Context, name string, q api.Query) (*ap
 				c := api.VersionChange{Version: j.Version, SubmittedAt: j.SubmittedAt, SubmittedBy: j.SubmittedBy,
 					Origin: wording.Reason(j.Provenance()), Stable: j.Stable, Stopped: j.Stopped, Tags: j.Tags,
 					Scaled: view.Job(j).Scaled, Deployment: deployments[j.Version],
-					ImageRemoved: snapshot.LacksImage(j)}
-				if j.Source != nil {
-					c.Commit = j.Source.Commit
-				}
+					ImageRemoved: snapshot.LacksImage(j), Commit: j.Commit()}
 				if older := q.Offset + i + 1; older < len(versions) {
 					c.Diff = api.DiffJobs(versions[older], j)
+					nameCommits(c.Diff, versions[older], j)
 				}
 				page.Versions = append(page.Versions, c)
 			}
 			return page, nil
 		},
 	})
+}
+
+// nameCommits replaces the digests of built images in a diff with their commits, unless both have the same commit.
+func nameCommits(d *api.Diff, before, after *api.Job) {
+	for _, task := range d.Blocks {
+		was, is := wording.BuiltFrom(before, task.Name), wording.BuiltFrom(after, task.Name)
+		if task.Block != "task" || was == is {
+			continue
+		}
+		for i, f := range task.Fields {
+			if f.Name == "image" {
+				task.Fields[i].Old, task.Fields[i].New = cmp.Or(was, f.Old), cmp.Or(is, f.New)
+			}
+		}
+	}
 }
 
 // historyKeys also watches the images, because a version's image can be removed.

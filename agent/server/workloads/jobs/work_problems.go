@@ -32,7 +32,7 @@ func workProblems(s *fsm.Snapshot, j *api.Job, summary *api.JobSummary, now time
 	return found
 }
 
-// workProblem sums up the workProblems for a job's own screens. It returns nil if there are none.
+// workProblem sums up the workProblems for api.JobSummary.WorkProblem. It returns nil if there are none.
 func workProblem(s *fsm.Snapshot, j *api.Job, summary *api.JobSummary, now time.Time) *api.Problem {
 	all := workProblems(s, j, summary, now)
 	switch {

@@ -1,5 +1,6 @@
 // The current URL as reactive state. Pages keep their filters and tabs in it, so that links, Reload and Back work.
 import { segment } from './api';
+import type { Problem } from './schema';
 
 const base = '/ui';
 
@@ -72,3 +73,13 @@ export const jobURL = (name: string, tab = '') => `${base}/jobs/${segment(name)}
 export const nodeURL = (name: string) => `${base}/nodes/${segment(name)}`;
 export const terminalURL = (instanceID: string) => `${base}/exec/${segment(instanceID)}`;
 export const volumeURL = (name: string) => `${base}/volumes/${segment(name)}`;
+
+/** The page that shows the subject of a problem. */
+export function problemURL({ Object: type, Name }: Problem): string {
+  if (type === 'job') return jobURL(Name);
+  if (type === 'node') return nodeURL(Name);
+  if (type === 'volume') return `/ui/volumes?search=${encodeURIComponent(Name)}`;
+  if (type === 'token') return '/ui/access?tab=tokens';
+  if (type === 'namespace') return '/ui/namespaces';
+  return type === 'server' ? '/ui/nodes?tab=servers' : '/ui/routes';
+}

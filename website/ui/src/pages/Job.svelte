@@ -7,15 +7,17 @@
   import Load from '../components/Load.svelte';
   import Notice from '../components/Notice.svelte';
   import Page from '../components/Page.svelte';
+  import ProblemNotice from '../components/ProblemNotice.svelte';
   import Prose from '../components/Prose.svelte';
-  import Reason from '../components/Reason.svelte';
   import Status from '../components/Status.svelte';
   import Tabs from '../components/Tabs.svelte';
   import Time from '../components/Time.svelte';
-  import { shellQuote } from '../lib/format';
+  import { withQuery } from '../lib/api';
+  import { plural, shellQuote } from '../lib/format';
   import { watch } from '../lib/live.svelte';
   import { jobURL } from '../lib/router.svelte';
-  import type { JobOverview } from '../lib/schema';
+  import type { JobOverview, ProblemList } from '../lib/schema';
+  import Commit from './job/Commit.svelte';
   import Deployment from './job/Deployment.svelte';
   import JobActions from './job/JobActions.svelte';
   import JobFacts from './job/JobFacts.svelte';
@@ -28,6 +30,12 @@
 
   const overview = watch<JobOverview>(() => jobPath(name, 'overview'));
   const job = $derived(overview.data);
+  const list = watch<ProblemList>(() => withQuery('/v1/problems', { job: name }));
+  // These kinds have notices of their own below, with a button or with every refused call.
+  const problems = $derived(
+    list.data?.Problems.filter((p) => p.Kind !== 'maintenance' && p.Kind !== 'connection-refused') ?? [],
+  );
+  const firstOwn = $derived(problems.findIndex((p) => p.Object === 'job'));
   const launches = $derived(!!(job?.Periodic || job?.Parameterized));
   const tabs = $derived(tabsOf(launches));
   const current = $derived(tabs.find((t) => t.path === tab) ?? tabs[0]);
@@ -45,6 +53,16 @@
   );
 </script>
 
+{#snippet nextStep()}
+  {#if job?.LastRun}
+    <a class="button small" href={jobURL(job.LastRun.Name)}>Open the last run</a>
+  {:else if failing}
+    {#if tab !== 'logs'}<a class="button small" href={jobURL(name, 'logs')}>Show the logs</a>{/if}
+  {:else if tab !== 'why' && (job?.Counts.Queued || job?.Status === 'update-stuck')}
+    <a class="button small" href={jobURL(name, 'why')}>See why</a>
+  {/if}
+{/snippet}
+
 <Page title={name} {parent} command={job && `cube ${current.command} ${shellQuote(name)}`}>
   {#snippet badge()}
     {#if job}<Status status={job.Status} tone={jobTone(job)} pill />{/if}
@@ -58,6 +76,7 @@
     {#if job && !compact}
       Version {job.Version} of a {job.Periodic ? 'periodic' : job.Type} job, submitted <Time at={job.SubmittedAt} />
       {#if job.SubmittedBy}by {job.SubmittedBy}{/if}
+      {#if job.Commit}· <Commit commit={job.Commit} />{/if}
     {/if}
   {/snippet}
   {#snippet actions()}
@@ -79,20 +98,18 @@
           tabs={tabs.map((t) => ({ label: t.label, key: t.key, href: jobURL(name, t.path), current: t === current }))}
         />
         {#if !compact}
-          {#if job.Problem}
-            <Notice tone={job.Problem.Severity}>
-              <p><strong>{job.Problem.Summary}.</strong> <Reason text={job.Problem.Reason} /></p>
-              <!-- The other tabs need the space, and Why has better advice. -->
-              {#if job.Problem.Hint && !current.path}<p class="muted"><Prose text={job.Problem.Hint} /></p>{/if}
-              {#snippet actions()}
-                {#if job.LastRun}
-                  <a class="button small" href={jobURL(job.LastRun.Name)}>Open the last run</a>
-                {:else if failing}
-                  {#if tab !== 'logs'}<a class="button small" href={jobURL(name, 'logs')}>Show the logs</a>{/if}
-                {:else if tab !== 'why' && (job.Counts.Queued > 0 || job.Status === 'update-stuck')}
-                  <a class="button small" href={jobURL(name, 'why')}>See why</a>
-                {/if}
-              {/snippet}
+          {#each current.path ? problems.slice(0, 1) : problems as problem, i (problem.ID)}
+            <!-- The other tabs need the space. -->
+            <ProblemNotice
+              {problem}
+              page={{ Object: 'job', Name: name }}
+              brief={!!current.path}
+              actions={i === firstOwn ? nextStep : undefined}
+            />
+          {/each}
+          {#if list.data?.More && !current.path}
+            <Notice tone="warning">
+              {plural(list.data.More, 'more problem')}. Run <code>cube operator doctor</code>.
             </Notice>
           {/if}
           {#each job.Maintenance ?? [] as { Host, Since, By } (Host)}

@@ -5,14 +5,14 @@
   import Load from '../components/Load.svelte';
   import Notice from '../components/Notice.svelte';
   import Page from '../components/Page.svelte';
-  import Prose from '../components/Prose.svelte';
+  import ProblemNotice from '../components/ProblemNotice.svelte';
   import RecentEvents from '../components/RecentEvents.svelte';
   import Status from '../components/Status.svelte';
   import Time from '../components/Time.svelte';
   import { segment, withQuery } from '../lib/api';
   import { sentence, shellQuote } from '../lib/format';
   import { watch } from '../lib/live.svelte';
-  import type { ClusterStatus, NodeView } from '../lib/schema';
+  import type { NodeView, ProblemList } from '../lib/schema';
   import Actions from './node/Actions.svelte';
   import Details from './node/Details.svelte';
   import DrainProgress from './node/DrainProgress.svelte';
@@ -26,11 +26,8 @@
   const node = $derived(live.data);
   const loadCharts = () => import('../charts/ChartPanel.svelte');
 
-  // A node that looks fine to itself may not to others, for example if a firewall blocks its tunnel.
-  const status = watch<ClusterStatus>(() =>
-    node?.State === 'ready' && !node.Problems?.length ? '/v1/status' : undefined,
-  );
-  const observed = $derived(status.data?.Problems?.filter((p) => p.Object === 'node' && p.Name === node?.Name) ?? []);
+  const list = watch<ProblemList>(() => node && withQuery('/v1/problems', { node: node.ID }));
+  const problems = $derived(list.data?.Problems ?? []);
 </script>
 
 {#snippet ineligible(what: string, at?: string, by?: string, reason?: string)}
@@ -47,7 +44,7 @@
 >
   {#snippet badge()}{#if node}<Status
         status={node.State ?? node.Status}
-        tone={observed.length > 0 ? 'warning' : undefined}
+        tone={node.State === 'ready' && problems.length > 0 ? 'warning' : undefined}
         pill
       />{/if}{/snippet}
   {#snippet subtitle()}{#if node}{node.Datacenter} · {node.Address} · Cube {node.Version}{/if}{/snippet}
@@ -63,15 +60,8 @@
   {:else}
     <Load of={live}>
       {#snippet children(node)}
-        {#each node.Problems ?? [] as problem, i}
-          {const down = $derived(node.Status === 'down' && !!node.StatusReason && i === 0)}
-          <Notice tone={down ? 'error' : 'warning'}>
-            <Prose text={down ? `This node is ${problem}` : sentence(problem)} />
-            {#if down}<span class="muted">(<Time at={node.StatusAt} />)</span>{/if}
-          </Notice>
-        {/each}
-        {#each observed as { Severity, Summary, Reason = '', Hint = '' }}
-          <Notice tone={Severity}><strong>{Summary}.</strong> <Prose text="{Reason} {Hint}" /></Notice>
+        {#each problems as problem (problem.ID)}
+          <ProblemNotice {problem} page={{ Object: 'node', Name: node.Name }} />
         {/each}
         {#if node.Drain && node.Drain.Stage !== 'complete'}
           <DrainProgress id={node.ID} drain={node.Drain} />

@@ -4,7 +4,7 @@
   import Status from '../../components/Status.svelte';
   import Time from '../../components/Time.svelte';
   import { withQuery } from '../../lib/api';
-  import { number, shortDigests } from '../../lib/format';
+  import { number } from '../../lib/format';
   import { jobURL } from '../../lib/router.svelte';
   import type { JobOverview } from '../../lib/schema';
   import { toneOf } from '../../lib/tone';
@@ -33,7 +33,7 @@
       <dt>
         {task.Name}
         <span class="runs muted small" title={task.Runs}>
-          {task.Removed ? 'removed from the job' : shortDigests(task.Runs ?? '')}
+          {task.Removed ? 'removed from the job' : task.Label}
         </span>
       </dt>
       {#if job.Periodic || job.Parameterized}

@@ -7,6 +7,7 @@
   import Time from '../../components/Time.svelte';
   import { watch } from '../../lib/live.svelte';
   import type { ChangePage, JobOverview } from '../../lib/schema';
+  import Commit from './Commit.svelte';
   import { jobPath } from './paths';
   import Revert from './Revert.svelte';
   import SpecDiff from './SpecDiff.svelte';
@@ -40,13 +41,7 @@
                   Submitted <Time at={version.SubmittedAt} />
                   {[version.SubmittedBy && `by ${version.SubmittedBy}`, version.Origin].filter(Boolean).join(' · ')}
                 </p>
-                {#if version.Commit}
-                  <p class="small commit">
-                    <code title={version.Commit.Hash}>{version.Commit.Hash.slice(0, 7)}</code>
-                    {version.Commit.Subject}
-                    {#if version.Commit.Dirty}<span class="tag">uncommitted changes</span>{/if}
-                  </p>
-                {/if}
+                {#if version.Commit}<p class="small"><Commit commit={version.Commit} /></p>{/if}
                 {#if version.Scaled}
                   <p class="muted small">
                     Scaled {version.Scaled.What} by {version.Scaled.By}, <Time at={version.Scaled.At} />
@@ -81,9 +76,6 @@
   }
   li + li {
     border-top: 1px solid var(--border);
-  }
-  .commit {
-    overflow-wrap: anywhere;
   }
   .current {
     background: var(--accent-soft);

@@ -30,7 +30,10 @@
     {/if}
     {#if job.Problem}
       <p class="problem muted small" title={job.Problem.Reason}>
-        <span class={job.Problem.Severity}>{job.Problem.Summary}.</span>
+        <span class={job.Problem.Severity}>
+          {job.Problem.Object === 'job' ? '' : `${job.Problem.Name}: `}{job.Problem.Summary}.
+          {job.Problem.Impact}
+        </span>
         {job.Problem.Reason}
       </p>
     {/if}

@@ -6,8 +6,8 @@
   import Time from '../../components/Time.svelte';
   import { number, plural, sentence } from '../../lib/format';
   import { unconfirmed } from '../../lib/live.svelte';
-  import { jobURL, nodeURL } from '../../lib/router.svelte';
-  import type { ClusterStatus, Problem } from '../../lib/schema';
+  import { jobURL, problemURL } from '../../lib/router.svelte';
+  import type { ClusterStatus } from '../../lib/schema';
   import { socket } from '../../lib/socket.svelte';
 
   let { status }: { status: ClusterStatus } = $props();
@@ -15,15 +15,6 @@
   const problems = $derived(status.Problems ?? []);
   const total = $derived(problems.length + (status.MoreProblems ?? 0));
   const outdated = $derived(socket.state !== 'live' || unconfirmed.size > 0);
-
-  function pageOf({ Object: type, Name }: Problem): string {
-    if (type === 'job') return jobURL(Name);
-    if (type === 'node') return nodeURL(Name);
-    if (type === 'volume') return `/ui/volumes?search=${encodeURIComponent(Name)}`;
-    if (type === 'token') return '/ui/access?tab=tokens';
-    if (type === 'namespace') return '/ui/namespaces';
-    return type === 'server' ? '/ui/nodes?tab=servers' : '/ui/routes';
-  }
 </script>
 
 {#if total === 0}
@@ -48,7 +39,7 @@
           </span>
           <div class="stack tight">
             <h3>
-              {#if problem.Name}{sentence(problem.Object)} <a href={pageOf(problem)}>{problem.Name}</a>:{/if}
+              {#if problem.Name}{sentence(problem.Object)} <a href={problemURL(problem)}>{problem.Name}</a>:{/if}
               {problem.Summary}
             </h3>
             {#if problem.Impact}<p class="impact">{problem.Impact}</p>{/if}
@@ -71,7 +62,7 @@
               <ul class="consequences">
                 {#each problem.Consequences as effect}
                   <li>
-                    {sentence(effect.Object)} <a href={pageOf(effect)}>{effect.Name}</a>: {effect.Summary}.
+                    {sentence(effect.Object)} <a href={problemURL(effect)}>{effect.Name}</a>: {effect.Summary}.
                     {#if effect.Object !== 'job'}<span class="muted"><Prose text={effect.Reason} /></span>{/if}
                   </li>
                 {/each}
