@@ -78,6 +78,9 @@ type Submission struct {
 	Built []BuiltImage `json:",omitempty"`
 	// OnlySeeds makes a plan return nothing but Forecast.Seeds, which is needed to pack the seeds for Built.
 	OnlySeeds bool `json:",omitempty"`
+	// BeforeBuild makes a plan only look for what would be refused whatever the builds produce. Missing consent to
+	// public ports or host access is then an error. The forecast only has losses, and warnings about registries.
+	BeforeBuild bool `json:",omitempty"`
 	// Pull says which tasks follow a tag that has moved in its registry.
 	Pull PullPolicy `json:",omitempty"`
 	// AcceptPublic lists the well-known database ports, such as "5432", that the jobs may newly open to other machines.

@@ -118,7 +118,7 @@ func abridge(paragraphs []string, shared map[string]string) string {
 			own = append(own, paragraph)
 		}
 	}
-	if strings.HasSuffix(own[len(own)-1], " Options:") {
+	if own[len(own)-1] == "Options:" {
 		own = own[:len(own)-1]
 	}
 	if len(names) > 0 {
@@ -127,13 +127,17 @@ func abridge(paragraphs []string, shared map[string]string) string {
 	return strings.Join(own, "\n\n")
 }
 
-// ownHelp returns a command's help without the general options, which the page only describes once.
+// ownHelp returns a command's help without the general options, which the page only describes once. Each other option
+// becomes a paragraph, so that the page can share it and the web UI can wrap it.
 func ownHelp(help string) string {
-	own, rest, _ := strings.Cut(help, "General Options:\n")
-	if next := regexp.MustCompile(`(?m)^\S`).FindStringIndex(rest); next != nil {
-		own += rest[next[0]:]
+	own, _, _ := strings.Cut(help, "\nGeneral Options:\n")
+	parts := regexp.MustCompile(`\n(Advanced )?Options:\n`).Split(own, -1)
+	if len(parts) == 1 {
+		return strings.TrimSpace(own)
 	}
-	return strings.TrimSpace(own)
+	options := regexp.MustCompile(`(?m)^  (-\S+)\s+`).ReplaceAllString(strings.Join(parts[1:], ""), "\n  $1\n    ")
+	options = regexp.MustCompile(`\n {5,}`).ReplaceAllString(options, "\n    ")
+	return strings.TrimSpace(parts[0] + "\nOptions:\n" + options)
 }
 
 func TestHelp(t *testing.T) {

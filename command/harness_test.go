@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/charmbracelet/x/vt"
 	"github.com/google/go-cmp/cmp"
 
 	"cube/api"
@@ -144,49 +145,17 @@ const (
 
 var colors = regexp.MustCompile("\x1b\\[[0-9;]*m")
 
-// emulate returns the lines that a terminal would show after this output. It fails the test on unknown escape
-// sequences.
-func emulate(t *testing.T, written string) []string {
-	t.Helper()
-	var lines []string
-	row, col := 0, 0
-	text := colors.ReplaceAllString(written, "")
-	for len(text) > 0 {
-		switch {
-		case strings.HasPrefix(text, "\x1b[J"):
-			lines = lines[:min(row, len(lines))]
-			text = text[len("\x1b[J"):]
-			continue
-		case strings.HasPrefix(text, "\x1b["):
-			up := regexp.MustCompile(`^\x1b\[([0-9]+)A`).FindStringSubmatch(text)
-			if up == nil {
-				t.Fatalf("an unknown sequence: %q", text[:min(len(text), 12)])
-			}
-			n := 0
-			for _, d := range up[1] {
-				n = n*10 + int(d-'0')
-			}
-			row -= n
-			if row < 0 {
-				t.Fatalf("the cursor went above the first line")
-			}
-			text = text[len(up[0]):]
-			continue
-		}
-		c := text[0]
-		text = text[1:]
-		switch c {
-		case '\r':
-			col = 0
-		case '\n':
-			row, col = row+1, 0
-		default:
-			for len(lines) <= row {
-				lines = append(lines, "")
-			}
-			lines[row] = lines[row][:min(col, len(lines[row]))] + string(c)
-			col = len(lines[row])
-		}
+// screen returns the lines that the terminal shows after the output so far, including those that have scrolled away.
+func (p *terminal) screen() []string {
+	const history = 200
+	e := vt.NewEmulator(p.columns, history)
+	_, _ = e.WriteString(strings.ReplaceAll(p.stdout.String(), "\n", "\r\n")) // as a terminal's driver does
+	if e.CursorHidden() {
+		p.t.Error("the cursor is hidden")
+	}
+	lines := strings.Split(strings.TrimRight(e.String(), " \n"), "\n")
+	for i := range lines {
+		lines[i] = strings.TrimRight(lines[i], " ")
 	}
 	return lines
 }

@@ -38,6 +38,9 @@ type checkedWriter struct {
 	err error
 }
 
+// Unwrap is for cli.FileOf.
+func (w *checkedWriter) Unwrap() io.Writer { return w.Writer }
+
 func (w *checkedWriter) Write(p []byte) (int, error) {
 	n, err := w.Writer.Write(p)
 	if err != nil {

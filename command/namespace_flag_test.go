@@ -63,3 +63,7 @@ func TestCompleteNamespacedJobs(t *testing.T) {
 		t.Errorf("bash gets %q and %q, want only the text after the colon", got, &p.stdout)
 	}
 }
+
+func (jobNames) ListRoutes(context.Context, api.Query) ([]*api.RouteView, api.ReadMeta, error) {
+	return nil, api.ReadMeta{}, nil
+}

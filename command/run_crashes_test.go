@@ -18,7 +18,7 @@ func runShowsTheCrashOfAHealthyInstance(u user) {
 	wait()
 	u.shows("Last output from db[0] before it first failed with exit code ", "\n    out 1\n    err 1\n")
 
-	for run, want := range []int{4, 2, 2, 0} {
+	for run, want := range []int{2, 2, 2, 0} {
 		tail := show.ReadTail(u.t.Context(), u.c.Up(), u.job("db").Allocations[0], uint32(run))
 		if got := strings.Count(tail, "out 1\n") + strings.Count(tail, "err 1\n"); got != want {
 			u.t.Errorf("run %d: got %q, want %d lines", run, tail, want)

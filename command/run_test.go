@@ -12,8 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/charmbracelet/x/ansi"
-
 	"cube/agent/server/workloads/readiness"
 	"cube/api"
 	"cube/client/driver"
@@ -72,24 +70,22 @@ func runWaitsForAllInstances(u user) {
 
 func runRedrawsOnATerminal(u user) {
 	u = u.steady()
-	u.columns, u.rows = 60, 24
-	u.runs(0, fakeTask("app", "count = 3", slowStart))
-	u.shows("waiting for 1s") // the driver's progress
-	lines := emulate(u.t, u.stdout.String())
-	for _, l := range lines {
-		if ansi.StringWidth(l) >= u.columns && !strings.HasPrefix(l, "==>") {
-			u.t.Errorf("wider than the terminal: %q", l)
+	u.columns, u.rows = 80, 24
+	defer u.after(800*time.Millisecond, func(user) {
+		if got := u.screen(); len(got) != 3 || got[1] != "    app  0/3 starting  waiting for 1s" {
+			u.t.Errorf("while the instances start: %q", got)
 		}
-	}
-	goldenRun(u.t, "run_terminal", strings.Join(lines, "\n")+"\n")
+	})()
+	u.runs(0, fakeTask("app", "count = 3", slowStart))
+	goldenRun(u.t, "run_terminal", strings.Join(u.screen(), "\n")+"\n")
 }
 
 func runFitsTheTerminal(u user) {
-	u.columns, u.rows = 80, 10
-	u.runs(0, fakeTask("web", "count = 15"))
-	u.shows("15 of 15 instances done", "9 not shown")
-	if got := len(emulate(u.t, u.stdout.String())); got > 10 {
-		u.t.Errorf("%d lines on a terminal of 10", got)
+	u.columns, u.rows = 100, 10
+	u.runs(0, fakeTask("web", "count = 15"), "-verbose")
+	u.shows("15 of 15 done; 9 not shown")
+	if got := u.screen(); len(got) > 10 {
+		u.t.Errorf("too much for a terminal of 10 rows: %q", got)
 	}
 }
 
@@ -107,7 +103,7 @@ func runDetaches(u user) {
 func runWaitsForARollingUpdate(u user) {
 	u.runs(0, fakeTask("www", "count = 2"))
 	u.takes(50, 60, func() { u.runs(0, fakeTask("www", "count = 2", `config { start_delay = "20s" }`)) })
-	u.types(0, "status", "www")
+	u.types(0, "status", "-verbose", "www")
 	u.shows("Version     = 2", "Running     = 2/2")
 	slot := regexp.MustCompile(`(?m)^www\[\d] +\w+ +n1 +2 +run +running .*\n \\_ www\[\d] +\w+ +n1 +1 +stop +complete`)
 	if len(slot.FindAllString(u.stdout.String(), -1)) != 2 {
@@ -131,7 +127,7 @@ func runWaitsForADeployment(u user) {
 	u.runs(2, slow, "-timeout=10s")
 	u.shows(`Timed out after 10s: job "slow" version 1 has 0 of 1 instances running`)
 	u.takes(349, 352, func() { u.runs(0, slow) })
-	u.shows("running: not healthy yet: must run for 6m", `Job "slow" version 1: 1 of 1 instances running`)
+	u.shows("slow: 0/1 starting: not healthy yet: must run for 6m", `Job "slow" version 1: 1 of 1 instances running`)
 }
 
 func runRetriesWithOneRequestID(u user) {
@@ -218,7 +214,7 @@ func (u user) failChecks(match func(driver.Key) bool) {
 func runWaitsForHealth(u user) {
 	up := time.Now().Add(10 * time.Second)
 	u.failChecks(func(driver.Key) bool { return time.Now().Before(up) })
-	u.takes(10, 20, func() { u.runs(0, fakeTask("web", "count = 2", upCheck())) })
+	u.takes(10, 20, func() { u.runs(0, fakeTask("web", "count = 2", upCheck()), "-verbose") })
 	u.shows("running: not healthy yet\n", "running: not healthy yet: check up: ", "on n1: running\n",
 		`Job "web" version 1: 2 of 2 instances healthy`)
 }
@@ -295,7 +291,7 @@ func runCrashLoop(u user) {
 		}})
 		source := fakeTask(kind, `type = "`+kind+`"`, crashLoop, hclBlock("restart", "attempts = 9", `delay = "1s"`))
 		u.takes(15, 26, func() { u.runs(2, source) }) // five crashes, with pauses of about 1, 2, 4 and 8 seconds
-		u.shows("on n1: running (restart 4)\n", "on n1: restarting (restart 5): ", "was submitted, but 0 of 1",
+		u.shows("on n1: restarting (restart 1): ", "[0]  n1  restarting  version 1\n", "was submitted, but 0 of 1",
 			"    "+kind+"[0]: exit code 1", "Cube will keep trying to start the missing instances",
 			"Last output from "+kind+"[0]\n    panic: no \\x1b[2Jdatabase\n")
 	}
@@ -309,7 +305,7 @@ func runWaitsForDependency(u user) {
 			u.crash(func(k driver.Key) bool { return k.Restarts < readiness.MaxCrashes-1 })
 		}
 	})()
-	u.runs(0, fakeTask("web"))
+	u.runs(0, fakeTask("web"), "-verbose")
 	u.shows("running (restart 4)")
 }
 
@@ -318,7 +314,7 @@ func runFailedUpdate(u user) {
 	update := hclBlock("update", "auto_revert = false", `order = "stop-first"`)
 	u.runs(0, fakeTask("web", "count = 2", update))
 	u.runs(2, fakeTask("web", "count = 2", update, crashLoop), "-timeout=1m")
-	u.shows("]: exit code 1", "Still running an older version: 1 instance", "    To roll back: cube task revert web\n")
+	u.shows("]: exit code 1", "Still running an older version: 1 instance", "\nTo roll back: cube task revert web\n")
 	if text := u.stdout.String(); strings.Contains(text[strings.LastIndex(text, "==>"):], "stopped") {
 		u.t.Errorf("what has ended is no reason:\n%s", text)
 	}

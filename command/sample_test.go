@@ -263,6 +263,13 @@ func (c *sample) Events(_ context.Context, r api.EventRequest, take func(api.Eve
 	return take(api.EventBatch{Events: where(c.events, ofNode)})
 }
 
+func (c *sample) ListRoutes(context.Context, api.Query) (routes []*api.RouteView, _ api.ReadMeta, _ error) {
+	for _, j := range c.jobs {
+		routes = append(routes, j.Routes...)
+	}
+	return routes, api.ReadMeta{}, nil
+}
+
 func (c *sample) ListNodes(ctx context.Context, q api.Query) ([]*api.NodeView, api.ReadMeta, error) {
 	return unchanging(ctx, q, slices.Clone(c.nodes))
 }

@@ -29,7 +29,7 @@ func TestCommandsWithoutLeader(t *testing.T) {
 		u.idles(5 * time.Second)
 
 		const stale = "Warning: the cluster has no leader. The data may be out of date"
-		u.types(0, "status", "web")
+		u.types(0, "status", "-verbose", "web")
 		u.shows("Name        = web", "Recent events")
 		u.complains(stale)
 		u.types(0, "cluster", "status")

@@ -145,8 +145,8 @@ func TestStatusLeavesOutOldHistory(t *testing.T) {
 		running := c.place(job, "web", 0, node, nil)
 		leftover := c.place(job, "web", 2, node, nil) // still stopping
 		p.cube(0, "status", "web")
-		p.shows(running[:8], second[:8], leftover[:8], "2 earlier instances not shown. Use -verbose to list all")
-		for _, id := range []string{first, beyond} {
+		p.shows(running[:8], leftover[:8], "cube status -verbose web")
+		for _, id := range []string{first, second, beyond} {
 			if strings.Contains(p.stdout.String(), id[:8]) {
 				t.Errorf("%s is shown:\n%s", id, p.stdout.String())
 			}

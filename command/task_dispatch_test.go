@@ -21,8 +21,8 @@ func TestPeriodicJob(t *testing.T) {
 				Status: api.JobComplete, Desired: 1, Counts: api.PhaseCounts{Complete: 1}}}
 		}))
 		u.types(0, "task", "status", "web")
-		u.shows("30 2 * * * (UTC)", "not started: missed: there was no leader", "Next runs",
-			"2000-01-01 02:30 UTC, in 2h", "web-19991231-0230", "complete")
+		u.shows("30 2 * * * (UTC)", "not started: missed: there was no leader",
+			"Next run = 2000-01-01 02:30 UTC, in 2h", "web-19991231-0230", "complete")
 	})
 }
 
@@ -34,7 +34,7 @@ func TestPeriodicJobIsJudgedByItsLastRun(t *testing.T) {
 		u.idles(2 * time.Minute)
 		u.types(2, "task", "dispatch", "web")
 		u.types(0, "status", "web")
-		u.shows("Last run    = 2000-01-01 00:02 UTC")
+		u.shows("Last run = 2000-01-01 00:02 UTC")
 		u.comesToShow("Jobs      = 1 failed\n", "cluster", "status")
 
 		u.runs(0, fakeTask("web", batchType, nightly, succeeds))
@@ -152,6 +152,6 @@ func dispatchManyRuns(u user) {
 	}))
 	u.types(0, "task", "status", "resize")
 	u.shows("Payload", "required", "Meta required", "size", "Meta optional", "speed",
-		"Runs: 30 complete, 2 failed, 1 running", "resize-00000014",
-		"13 older runs not shown. To see all, run 'cube task runs resize'")
+		"Runs: 30 complete, 2 failed, 1 running", "resize-0000000a",
+		"23 older runs not shown. To see all, run 'cube task runs resize'")
 }

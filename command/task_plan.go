@@ -39,6 +39,7 @@ Exit codes: 0 if there are no changes, 1 if there are, 255 on error.`,
 			if err != nil {
 				return err
 			}
+			s.Brief = true
 			project, err := flags.Read(ctx, s, input)
 			if err != nil {
 				return err

@@ -24,27 +24,19 @@ func newTaskRun(m *cli.Meta) *cli.Command {
 		Namespaced:  true,
 		Synopsis:    "Run a task file or a Compose project",
 		Description: `
-Submits a task file: starts new jobs and updates existing ones. Use - to read from standard input. If any job in the
-file is invalid, nothing is submitted. An unchanged file only starts the services that have ended. To run a finished
-batch job again, use 'cube task restart'.
+Builds, starts and updates the jobs of a task file, and waits until they are healthy or complete. If any job is invalid,
+nothing is submitted. Ctrl-C detaches, and the deployment goes on.
 
-The default is cube.hcl, or else the Compose project or the only .hcl file in this directory. You can also name a
-Compose project's directory, one Compose file, or a directory whose .hcl files are all submitted together.
-
-If a task has a build block, its image is first built with Docker on this computer and uploaded to the cluster.
-A tag that has moved in its registry counts as a change, except for tasks that have data. These wait for -pull.
-
-Waits until all instances are healthy, as defined by their checks and min_healthy_time. For a batch job, waits until
-it is complete or has failed. If you press Ctrl-C, the command detaches and the job keeps running.
+The default file is cube.hcl, or else the Compose project or the only .hcl file here. You can also name a Compose file,
+a directory, or - for standard input.
 
 Exit codes: 0 if everything is running, 1 if the file was rejected, 2 if some instances could not be placed or started
-in time. In that case, the command prints the reasons and the last log lines of failing instances.`,
+in time.`,
 		Example: `
 $ cube task run
 $ cube task run -namespace staging
 $ cube task run -from staging
 $ cube task run -namespace review -preview 42
-$ cube task run -prune deploy/
 $ cube task run -var version=1.28 web.hcl`,
 		Flags: func(f *flag.FlagSet) {
 			flags.Declare(f)
@@ -54,6 +46,8 @@ $ cube task run -var version=1.28 web.hcl`,
 			o.Declare(f)
 		},
 		Run: func(ctx context.Context, s *cli.Session, args []string) error {
+			o.Began = s.Now()
+			s.Brief = !o.Verbose
 			input, err := submit.FindSource(s, args)
 			if err != nil {
 				return err

@@ -38,7 +38,7 @@ func TestLocalArtifact(t *testing.T) {
 		u.types(0, "run", file)
 		write("dist/app.jar", "one", 0o755)
 		write("dist/.env", "PASSWORD=1", 0o600)
-		u.types(0, "run", file)
+		u.types(0, "run", "-verbose", file)
 		u.shows("No changes")
 		u.complains("sent 0 bytes", "leaving .env out")
 

@@ -1,20 +1,12 @@
 package command
 
 import (
-	"context"
 	"os"
 	"path/filepath"
 	"testing"
 
-	"cube/api"
 	"cube/command/submit"
 )
-
-type withoutNodes struct{ api.Cluster }
-
-func (withoutNodes) ListNodes(context.Context, api.Query) ([]*api.NodeView, api.ReadMeta, error) {
-	return nil, api.ReadMeta{}, nil
-}
 
 func TestBuildOnlyGetsWhatTheUserHandsOver(t *testing.T) {
 	outside := t.TempDir()
@@ -31,7 +23,7 @@ func TestBuildOnlyGetsWhatTheUserHandsOver(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, socket := range []string{outside, filepath.Dir(file)} {
-			p := newTerminal(t, withoutNodes{})
+			p := newTerminal(t, nil)
 			p.env = map[string]string{"AWS_KEY": "hush", "SSH_AUTH_SOCK": socket}
 			p.cube(1, "run", file)
 			p.complains(want)

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -24,11 +25,10 @@ func newTaskStatus(m *cli.Meta) *cli.Command {
 		JobArg:   true,
 		Synopsis: "List jobs, or show one job and its instances",
 		Description: `
-Lists all jobs, and the cluster's problems.
+Lists all jobs with their URLs, and the cluster's problems.
 
-Given a job name (or job/task), shows the job's instances, why any of them are not running, recent events, and the last
-log lines of failing instances. Each instance is followed by the one it replaced. With -verbose,
-all earlier instances are listed.
+Given a job name (or job/task), shows its problems, URL, commit and instances, and the last output of those that fail.
+With -verbose, it adds earlier instances, the deployment, release steps and recent events.
 
 If the cluster has no leader, the status of whatever was running is "unknown".`,
 		Example: `
@@ -72,7 +72,11 @@ $ cube task status web`,
 					return nil
 				}
 			}
-			show.Jobs(s, read.Format(s), shown)
+			var sites map[string][]string
+			if len(shown) > 0 {
+				sites = readSites(ctx, s, cluster, answered)
+			}
+			show.Jobs(s, read.Format(s), shown, sites)
 			if n := len(jobs) - len(shown); n > 0 {
 				s.Print("\n" + s.Style.Paint(cli.Faint, cli.CountOf(n, "earlier run")+" not shown. Use -all") + "\n")
 			}
@@ -80,6 +84,21 @@ $ cube task status web`,
 			return nil
 		},
 	}
+}
+
+// readSites returns the URLs of each job.
+func readSites(ctx context.Context, s *cli.Session, cluster api.Cluster, q api.Query) map[string][]string {
+	ctx, cancel := context.WithTimeout(ctx, problemsWait)
+	defer cancel()
+	routes, _, err := cluster.ListRoutes(ctx, q)
+	s.WarnIfUnknown("the URLs", err)
+	sites := map[string][]string{}
+	for _, v := range routes {
+		if !v.Stopped {
+			sites[v.Job] = append(sites[v.Job], cmp.Or(v.URL, v.Name))
+		}
+	}
+	return sites
 }
 
 // problemsWait is how long 'cube status' waits for the cluster's problems after it has listed the jobs.
@@ -134,28 +153,32 @@ func jobDetail(ctx context.Context, s *cli.Session, cluster api.Cluster, read *c
 	used := awaitUsage()
 	timeline := awaitTimeline()
 	events := latestEvents(filterByTask(timeline, task))
-	current, _ := show.CurrentInstances(status)
-	failing, more := show.NewestFailing(current, s.Now())
+	failing, more := show.NewestFailing(show.CurrentInstances(status), s.Now())
 	failing = append(failing, show.FailedReleases(status, status.Job.Version)...)
 	outputs := show.ReadLastOutputs(ctx, cluster, failing)
 	if done, err := read.Emit(s, jobReport{status, used.UsageReport, events, outputs}); done {
 		return err
 	}
 	f := read.Format(s)
-	printJob(s, f, status, used)
+	problems := awaitProblems()
+	show.LeadingProblems(s, problems.Problems, problems.More)
+	if f.Verbose {
+		printJob(s, f, status, used)
+		show.RecentEvents(s, f, events)
+	} else {
+		printBriefJob(s, f, status, used, problems.Problems)
+	}
 	if len(status.LostSecrets) > 0 {
 		s.Section("Lost secrets")
 		s.Print(cli.PrintableLines(strings.Join(status.LostSecrets, "\n")) + "\n")
 	}
 	show.Refusals(s, status.Refusals)
-	problems := awaitProblems()
-	show.Problems(s, problems.Problems, problems.More)
-	show.RecentEvents(s, f, events)
 	show.LastOutputs(s, outputs, more)
-	printSeeAlso(s, name, len(outputs) > 0)
+	printSeeAlso(s, f, name, len(outputs) > 0)
 	return nil
 }
 
+// printJob prints all that is known about a job, for -verbose.
 func printJob(s *cli.Session, f cli.Format, status *api.JobStatus, used show.Usage) {
 	j, sum := status.Job, &status.Summary
 	var b cli.Block
@@ -165,43 +188,27 @@ func printJob(s *cli.Session, f cli.Format, status *api.JobStatus, used show.Usa
 	b.Add("Version", "%d", j.Version)
 	b.Add("Priority", "%d", j.Priority)
 	b.Add("Datacenters", "%s", orAny(j.Datacenters))
-	if j.Parent != "" {
-		b.Add("Parent", "%s", j.Parent)
-	}
-	if j.Dispatched != nil {
-		show.AddDispatched(&b, j.Dispatched)
-	}
+	b.AddIf("Commit", commitText(j))
+	addOrigin(&b, j)
 	addAPIRoles(&b, j)
 	if j.Launches() {
 		b.Add("Submitted", "%s", f.Ago(j.SubmittedAt))
 		show.ChildJobs(s, f, &b, status)
 		return
 	}
-	switch {
-	case j.Run.Queued:
-		b.Add("Progress", "%s", cli.Printable(status.Readiness.Summary))
-	case j.IsArray() && !j.Stopped:
-		b.Add("Progress", "%s", show.ArrayProgress(sum))
-	default:
-		b.Add("Running", "%s", show.RunningOf(sum))
-	}
+	addProgress(&b, status)
 	if wording.ShowsHealth(status) && sum.Status != api.JobUnknown {
 		b.Add("Healthy", "%d/%d", sum.Healthy, sum.Desired-sum.Counts.Complete)
 	}
 	b.Add("Submitted", "%s", f.Ago(j.SubmittedAt))
-	show.AddAddresses(&b, status)
+	show.AddInternalAddresses(&b, status)
+	show.AddPublicAddresses(&b, status)
 	show.AddHostAccess(&b, status.Job)
 	s.Print(b.Render(s.Style))
 
-	if e := status.Evaluation; e != nil && !j.Stopped {
-		lines := show.ExplanationsAt(e.Explanations, f.Now)
-		if e.Status == api.EvalFailed {
-			lines = append(lines, "The scheduler failed: "+cli.Printable(wording.Reason(e.Message)))
-		}
-		if len(lines) > 0 {
-			s.Section("Not placed")
-			s.Print(strings.Join(lines, "\n") + "\n")
-		}
+	if lines := notPlacedLines(f, status); len(lines) > 0 {
+		s.Section("Not placed")
+		s.Print(strings.Join(lines, "\n") + "\n")
 	}
 	if d := status.Deployment; d != nil {
 		s.Section(fmt.Sprintf("Deployment %s: %s", f.ID(d.ID), d.Status))
@@ -214,23 +221,47 @@ func printJob(s *cli.Session, f cli.Format, status *api.JobStatus, used show.Usa
 	}
 	show.Releases(s, f, status.Releases)
 	printAutoscaling(s, f, status.Autoscaling)
-	shown, hidden := status.Allocations, 0
-	if !f.Verbose {
-		shown, hidden = show.CurrentInstances(status)
-	}
 	used.Job = j
-	for _, task := range show.TasksOf(shown) {
+	for _, task := range show.TasksOf(status.Allocations) {
 		s.Section("Instances of " + cli.Printable(task))
-		instances := show.InstancesOf(shown, task)
+		instances := show.InstancesOf(status.Allocations, task)
 		show.Instances(s, f, instances, show.HasHealthColumn(j.Task(task), instances), used)
 	}
 	for _, note := range used.Notes() {
 		s.Print(note + "\n")
 	}
-	if hidden > 0 {
-		note := cli.CountOf(hidden, "earlier instance") + " not shown. Use -verbose to list all"
-		s.Print("\n" + s.Style.Paint(cli.Faint, note) + "\n")
+}
+
+// addOrigin adds what has launched a run.
+func addOrigin(b *cli.Block, j *api.Job) {
+	b.AddIf("Parent", j.Parent)
+	if j.Dispatched != nil {
+		show.AddDispatched(b, j.Dispatched)
 	}
+}
+
+func addProgress(b *cli.Block, status *api.JobStatus) {
+	switch {
+	case status.Job.Run.Queued:
+		b.Add("Progress", "%s", status.Readiness.Summary)
+	case status.Job.IsArray() && !status.Job.Stopped:
+		b.Add("Progress", "%s", show.ArrayProgress(&status.Summary))
+	default:
+		b.Add("Running", "%s", show.RunningOf(&status.Summary))
+	}
+}
+
+// notPlacedLines explains why instances of the job have no node.
+func notPlacedLines(f cli.Format, status *api.JobStatus) []string {
+	e := status.Evaluation
+	if e == nil || status.Job.Stopped {
+		return nil
+	}
+	lines := show.ExplanationsAt(e.Explanations, f.Now)
+	if e.Status == api.EvalFailed {
+		lines = append(lines, "The scheduler failed: "+cli.Printable(wording.Reason(e.Message)))
+	}
+	return lines
 }
 
 func printAutoscaling(s *cli.Session, f cli.Format, tasks []api.AutoscaleStatus) {
@@ -280,13 +311,16 @@ func latestEvents(events []*api.EventView) []*api.EventView {
 }
 
 // printSeeAlso suggests related commands for a job or task.
-func printSeeAlso(s *cli.Session, name string, logs bool) {
-	commands := []string{"explain", "timeline"}
-	if logs {
-		commands = append(commands, "logs")
+func printSeeAlso(s *cli.Session, f cli.Format, name string, failing bool) {
+	commands := []string{"cube status -verbose"}
+	if f.Verbose {
+		commands = []string{"cube task explain", "cube task timeline"}
 	}
-	for i, c := range commands {
-		commands[i] = "cube task " + c + " " + s.HintName(name)
+	if failing {
+		commands = append(commands, "cube logs")
+	}
+	for i := range commands {
+		commands[i] += " " + s.HintName(name)
 	}
 	s.Print("\n" + s.Style.Paint(cli.Faint, cli.Printable("See also: "+strings.Join(commands, ", "))) + "\n")
 }

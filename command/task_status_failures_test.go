@@ -33,10 +33,10 @@ func TestStatusShowsRecentEventsAndOutput(t *testing.T) {
 			c.events = append(c.events, &api.EventView{At: time.Now(), Job: "web", Task: "web",
 				Text: fmt.Sprint("event ", i)})
 		}
-		p.cube(0, "task", "status", "web")
-		p.shows("Recent events\n00:00:00  event 2\n", "00:00:00  event 6\n",
+		p.cube(0, "task", "status", "-verbose", "web")
+		p.shows("Recent events\n2000-01-01T00:00:00Z  event 2 ", "Z  event 6 ",
 			"Last output from web[0] (stderr)\n    err 2\n    err 3\n    err 4\n    err 5\n    err 6\n\n",
-			"See also: cube task explain web, cube task timeline web, cube task logs web\n")
+			"See also: cube task explain web, cube task timeline web, cube logs web\n")
 		if text := p.stdout.String(); strings.Contains(text, "event 1") || strings.Contains(text, "err 1") ||
 			strings.Contains(text, "out ") {
 			t.Errorf("more than the end of it:\n%s", text)

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
-	"os"
 	"slices"
 	"strings"
 
@@ -177,8 +175,8 @@ func watchTop(ctx context.Context, s *cli.Session, model *topModel) error {
 	if !s.Style.Colors {
 		environment = append(environment, "NO_COLOR=1")
 	}
-	program := tea.NewProgram(model, tea.WithContext(ctx), tea.WithInput(s.Stdin), tea.WithOutput(fileOf(s.Stdout)),
-		tea.WithEnvironment(environment), tea.WithoutSignalHandler())
+	program := tea.NewProgram(model, tea.WithContext(ctx), tea.WithInput(s.Stdin),
+		tea.WithOutput(cli.FileOf(s.Stdout)), tea.WithEnvironment(environment), tea.WithoutSignalHandler())
 	_, err := program.Run()
 	cancel()
 	model.reading.close()
@@ -186,16 +184,4 @@ func watchTop(ctx context.Context, s *cli.Session, model *topModel) error {
 		return cli.Failed(err, "starting the live view")
 	}
 	return nil
-}
-
-// fileOf unwraps w to the underlying file, which bubbletea needs to track the terminal size.
-func fileOf(w io.Writer) io.Writer {
-	w = cli.Unguarded(w)
-	if c, ok := w.(*checkedWriter); ok {
-		w = c.Writer
-	}
-	if f, ok := w.(*os.File); ok {
-		return f
-	}
-	return w
 }

@@ -52,7 +52,7 @@ func helpToMarkdown(help string) string {
 			out = append(out, "```\n"+strings.TrimPrefix(paragraph, "Usage: ")+"\n```")
 		case first == "  Example:":
 			out = append(out, "## Example")
-		case strings.HasSuffix(first, " Options:"):
+		case first == "Options:":
 			out = append(out, "## Options")
 		case strings.HasPrefix(first, "  Shared options:"):
 			_, names, _ := strings.Cut(paragraph, ":")

@@ -71,7 +71,7 @@ func TestCommandPagesKeepTheHelp(t *testing.T) {
 	if len(commands) < 80 {
 		t.Fatalf("only %d commands", len(commands))
 	}
-	tags, formatting := regexp.MustCompile(`<[^>]*>`), regexp.MustCompile(`(?m)^\S.* Options:$|[\s':]|Options`)
+	tags, formatting := regexp.MustCompile(`<[^>]*>`), regexp.MustCompile(`[\s':]|Options`)
 	s := New(true)
 	for _, m := range commands {
 		page, _ := commandURL(slug(string(m[1])))

@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/charmbracelet/x/ansi"
@@ -11,6 +12,9 @@ import (
 
 // helpWidth is the width of the help text.
 const helpWidth = 80
+
+// flagWidth is the width of the column of flags. A longer one gets a line of its own.
+const flagWidth = 14
 
 // Help implements Runner.
 func (c *Command) Help() string {
@@ -29,39 +33,50 @@ func (c *Command) Help() string {
 	}
 	general := flag.NewFlagSet("", flag.ContinueOnError)
 	new(GeneralFlags).declare(general, c.Offline)
-	b.WriteString("\nGeneral Options:\n")
-	writeFlags(&b, general, func(*flag.Flag) bool { return true })
-	own := c.flagSet(new(GeneralFlags))
-	isOwn := func(f *flag.Flag) bool { return general.Lookup(f.Name) == nil }
-	if anyFlag(own, isOwn) {
-		words := strings.Fields(c.Name)
-		last := words[len(words)-1]
-		fmt.Fprintf(&b, "\n%s Options:\n", strings.ToUpper(last[:1])+last[1:])
-		writeFlags(&b, own, isOwn)
-	}
+	var common, advanced, shared []*flag.Flag
+	c.flagSet(new(GeneralFlags)).VisitAll(func(f *flag.Flag) {
+		switch {
+		case general.Lookup(f.Name) != nil:
+			shared = append(shared, f)
+		case isAdvanced(f.Name):
+			advanced = append(advanced, f)
+		default:
+			common = append(common, f)
+		}
+	})
+	writeFlags(&b, "Options", common)
+	writeFlags(&b, "Advanced Options", advanced)
+	writeFlags(&b, "General Options", shared)
 	return strings.TrimRight(b.String(), "\n")
 }
 
-func anyFlag(set *flag.FlagSet, want func(*flag.Flag) bool) (found bool) {
-	set.VisitAll(func(f *flag.Flag) { found = found || want(f) })
-	return found
+// isAdvanced reports whether few people need a flag, or Cube names it at the moment when they do.
+func isAdvanced(name string) bool {
+	return strings.HasPrefix(name, "accept-") || slices.Contains([]string{
+		"allow-read", "alloc", "check-index", "machine-is-off", "no-shutdown-delay", "no-undo", "part", "profile",
+		"prune", "set", "stale", "t", "var-file",
+	}, name)
 }
 
-func writeFlags(b *strings.Builder, set *flag.FlagSet, want func(*flag.Flag) bool) {
-	set.VisitAll(func(f *flag.Flag) {
-		if !want(f) {
-			return
-		}
+func writeFlags(b *strings.Builder, title string, flags []*flag.Flag) {
+	if len(flags) > 0 {
+		b.WriteString("\n" + title + ":\n")
+	}
+	for _, f := range flags {
 		value, usage := flag.UnquoteUsage(f)
-		if isBool(f) {
-			fmt.Fprintf(b, "\n  -%s\n", f.Name)
-		} else {
-			fmt.Fprintf(b, "\n  -%s=<%s>\n", f.Name, strings.ToLower(value))
+		name := "-" + f.Name
+		if !isBool(f) {
+			name += "=<" + strings.ToLower(value) + ">"
 		}
-		for _, line := range wrap(usage, helpWidth-4) {
-			b.WriteString("    " + line + "\n")
+		if len(name) > flagWidth {
+			b.WriteString("  " + name + "\n")
+			name = ""
 		}
-	})
+		for _, line := range wrap(usage, helpWidth-flagWidth-4) {
+			fmt.Fprintf(b, "  %-*s  %s\n", flagWidth, name, line)
+			name = ""
+		}
+	}
 }
 
 // WriteParagraphs wraps and indents text. Paragraphs indented by four spaces are treated as preformatted.

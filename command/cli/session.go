@@ -16,6 +16,9 @@ type Session struct {
 	TypedName string    // the first argument of a command with JobArg, without the namespace that was added
 	InProject bool      // that argument was found through the working directory
 	explainer Explainer // nil unless the command has called ExplainWith
+
+	Brief    bool      // leave out routine steps; see Begin and LogRoutine
+	activity *activity // nil unless Begin is showing one
 }
 
 // Explainer relates the servers' messages to the files that the user wrote. A command needs one if it submits a

@@ -49,6 +49,11 @@ func (t *Table) Add(cells ...string) {
 	t.Rows = append(t.Rows, row)
 }
 
+// Continue appends a row that only has a further line for the last column of the row above.
+func (t *Table) Continue(cell string) {
+	t.Rows = append(t.Rows, append(make([]string, len(t.Header)-1), Printable(cell)))
+}
+
 // Render formats the table to fit the given width (0 means no limit). It first drops optional columns, and then
 // truncates the widest remaining ones.
 func (t *Table) Render(s Style, width int) string {

@@ -35,7 +35,7 @@ func requiredFlags(p *api.Parameterized) string {
 }
 
 // maxChildJobs is the number of child jobs listed without -verbose.
-const maxChildJobs = 20
+const maxChildJobs = 10
 
 // ChildJobs shows the status of a periodic or parameterized job: its schedule or parameters, its last run and its
 // child jobs.
@@ -46,14 +46,21 @@ func ChildJobs(s *cli.Session, f cli.Format, b *cli.Block, status *api.JobStatus
 	} else {
 		addSchedule(b, status)
 	}
+	hasNext := l != nil && len(l.Next) > 0
+	nextRun := func(t time.Time) string {
+		return status.Job.Periodic.Local(t) + ", in " + cli.Duration(t.Sub(s.Now()))
+	}
+	if hasNext && !f.Verbose {
+		b.Add("Next run", "%s", nextRun(l.Next[0]))
+	}
 	s.Print(b.Render(s.Style))
 	if l == nil {
 		return
 	}
-	if len(l.Next) > 0 {
+	if hasNext && f.Verbose {
 		s.Section("Next runs")
 		for _, t := range l.Next {
-			s.Print(fmt.Sprintf("%s, in %s\n", status.Job.Periodic.Local(t), cli.Duration(t.Sub(s.Now()))))
+			s.Print(nextRun(t) + "\n")
 		}
 	}
 	if len(l.Children) == 0 {
@@ -68,7 +75,7 @@ func ChildJobs(s *cli.Session, f cli.Format, b *cli.Block, status *api.JobStatus
 	for i := range shown {
 		jobs[i] = &shown[i]
 	}
-	Jobs(s, f, jobs)
+	Jobs(s, f, jobs, nil)
 	if more := l.Total() - len(shown); more > 0 {
 		name := s.HintName(status.Job.Name)
 		note := fmt.Sprintf("%d older runs not shown. To see all, run 'cube task runs %s'", more, name)

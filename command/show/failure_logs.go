@@ -17,14 +17,15 @@ import (
 )
 
 const (
-	// recentLines is the number of log lines shown for a failing instance. The last line usually explains why the
-	// program exited.
+	// searchedLines is the number of log lines in which a program's error is looked for.
+	searchedLines = 500
+	// recentLines is the number of them that a job's status shows.
 	recentLines = 5
 	// recentTimeout is short because the job status output waits for those lines.
 	recentTimeout = 3 * time.Second
 )
 
-// LastOutput holds the tail of an instance's stderr, falling back to stdout if stderr is empty.
+// LastOutput holds the tail of an instance's stderr, or of its stdout if stderr is empty or only stdout has an error.
 type LastOutput struct {
 	Instance   string   // instance name, such as web[0]
 	Allocation string   // allocation ID
@@ -32,6 +33,8 @@ type LastOutput struct {
 	Stream     string   `json:",omitempty"` // "stderr" or "stdout"; empty if there is no output
 	Lines      []string `json:",omitempty"`
 	Missing    string   `json:",omitempty"` // why the output could not be read
+
+	searched []string // Lines, and those before them
 }
 
 // NewestFailing returns each task's newest failing instance, along with the number of other failing instances. Showing
@@ -98,14 +101,17 @@ func readLastOutput(ctx context.Context, cluster api.Cluster, a *api.Allocation)
 	defer cancel()
 	w := LastOutput{Instance: a.Name, Allocation: a.ID, Part: a.Part}
 	for _, stream := range []string{"stderr", "stdout"} {
-		lines, err := tailOf(ctx, cluster, a.ID, api.LogRequest{Stream: stream, Tail: recentLines, Part: w.Part})
-		switch {
-		case len(lines) > 0:
-			w.Stream, w.Lines = stream, lines
-			return w
-		case err != nil:
+		lines, err := tailOf(ctx, cluster, a.ID, api.LogRequest{Stream: stream, Tail: searchedLines, Part: w.Part})
+		hasCause := len(likelyCauses(lines)) > 0
+		if len(lines) > 0 && (w.Stream == "" || hasCause) {
+			w.Stream, w.searched = stream, lines
+			w.Lines = lines[max(0, len(lines)-recentLines):]
+		}
+		if err != nil && w.Stream == "" {
 			w.Missing = err.Error()
-			return w
+		}
+		if hasCause || err != nil {
+			break
 		}
 	}
 	return w
@@ -122,7 +128,7 @@ func LastOutputs(s *cli.Session, outputs []LastOutput, more int) {
 			title += " (" + w.Stream + ")"
 		}
 		s.Section(title)
-		s.Print(tailText(w.Lines, w.Missing))
+		s.Print(excerptText(w.searched, recentLines, w.Missing))
 	}
 	if more > 0 {
 		s.Print("\n" + moreFailing(more) + "\n")
@@ -138,15 +144,15 @@ func moreFailing(more int) string {
 }
 
 const (
-	// tailLines is the number of log lines shown for a failing instance. It matches systemctl status.
-	tailLines = 10
+	// tailLines is the number of log lines shown for a failing instance. A short stack trace fits.
+	tailLines = 16
 	// tailInstances limits how many failing instances are shown. Most fail for the same reason.
 	tailInstances = 3
 	// tailTimeout allows for an engine that is busy restarting the instance. The failure is already on the screen, and
 	// these lines usually explain it.
 	tailTimeout = 30 * time.Second
 	// tailBytes caps the number of bytes read, in case lines are very long.
-	tailBytes = 64 << 10
+	tailBytes = 4 << 20
 )
 
 // FailingInstances returns the failing instances that have written logs.
@@ -160,11 +166,18 @@ func FailingInstances(allocs []*api.Allocation, now time.Time) []*api.Allocation
 	return out
 }
 
-// Tails prints each instance's most recent output, or an explanation if the output is unavailable. It
+// Tails prints the most recent output of one instance of each task, or why it is unavailable. It
 // returns what it has printed below the headings.
 func Tails(ctx context.Context, s *cli.Session, cluster api.Cluster, allocs []*api.Allocation) []string {
-	more := len(allocs) - tailInstances
-	allocs = allocs[:min(len(allocs), tailInstances)]
+	var firsts []*api.Allocation // The instances of a task usually fail for the same reason.
+	for _, a := range allocs {
+		sameTask := func(o *api.Allocation) bool { return o.Job == a.Job && o.Task == a.Task }
+		if len(firsts) < tailInstances && !slices.ContainsFunc(firsts, sameTask) {
+			firsts = append(firsts, a)
+		}
+	}
+	more := len(allocs) - len(firsts)
+	allocs = firsts
 	tails := make([]string, len(allocs))
 	var g errgroup.Group
 	for i, a := range allocs {
@@ -178,7 +191,7 @@ func Tails(ctx context.Context, s *cli.Session, cluster api.Cluster, allocs []*a
 		fmt.Fprintf(s.Stdout, "\n%s\n%s", s.Style.Heading("Last output from "+FailingName(a)), tails[i])
 	}
 	if more > 0 {
-		fmt.Fprintf(s.Stdout, "\n%s. To see their logs, run 'cube logs -alloc ID'\n", moreFailing(more))
+		fmt.Fprintf(s.Stdout, "\n%s\n", moreFailing(more))
 	}
 	return tails
 }
@@ -191,17 +204,17 @@ func FailingName(a *api.Allocation) string {
 	return cli.Printable(a.Name)
 }
 
-// ReadTail returns the last few log lines from an instance, sidecar or hook, formatted for display. For run, see
+// ReadTail returns an excerpt of the last output of an instance, sidecar or hook, formatted for display. For run, see
 // api.LogRequest.
 func ReadTail(ctx context.Context, cluster api.Cluster, a *api.Allocation, run uint32) string {
 	ctx, cancel := context.WithTimeout(ctx, tailTimeout)
 	defer cancel()
-	lines, err := tailOf(ctx, cluster, a.ID, api.LogRequest{Tail: tailLines, Part: a.Part, Run: run})
+	lines, err := tailOf(ctx, cluster, a.ID, api.LogRequest{Tail: searchedLines, Part: a.Part, Run: run})
 	missing := ""
 	if err != nil {
 		missing = err.Error()
 	}
-	return tailText(lines, missing)
+	return excerptText(lines, tailLines, missing)
 }
 
 // tailOf reads the last r.Tail lines of an instance's log. On failure, it returns the lines read so far along with the
@@ -224,20 +237,4 @@ func tailOf(ctx context.Context, cluster api.Cluster, id string, r api.LogReques
 		return nil, err
 	}
 	return lines[max(0, len(lines)-r.Tail):], err
-}
-
-// tailText indents and escapes log lines for printing. If there are no lines, it returns an explanation instead.
-func tailText(lines []string, missing string) string {
-	switch {
-	case len(lines) == 0 && missing != "":
-		return "    (not available: " + cli.Printable(missing) + ")\n"
-	case len(lines) == 0:
-		return "    (no output)\n"
-	}
-	var b strings.Builder
-	for _, line := range lines {
-		line = string(logmerge.StripColors([]byte(line)))
-		b.WriteString("    " + cli.Printable(strings.ReplaceAll(line, "\t", logmerge.TabSpaces)) + "\n")
-	}
-	return b.String()
 }

@@ -10,7 +10,7 @@ import (
 )
 
 func TestOutputIsIndented(t *testing.T) {
-	if got, want := tailText([]string{"  -listen address", "\taddress \x1b[1mto \x1b[2Jserve"}, ""),
+	if got, want := excerptText([]string{"  -listen address", "\taddress \x1b[1mto \x1b[2Jserve"}, 5, ""),
 		"      -listen address\n        address to \\x1b[2Jserve\n"; got != want {
 		t.Errorf("%q", got)
 	}

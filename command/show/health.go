@@ -88,6 +88,21 @@ func StatusOf(a *api.Allocation) string {
 	return a.Phase.String()
 }
 
+// StateOf is like StatusOf, for a list that has no room for an instance's health and desired state.
+func StateOf(a *api.Allocation) string {
+	switch {
+	case a.Unknown || a.Phase.Terminal():
+		return StatusOf(a)
+	case a.Desired == api.DesiredStop:
+		return "stopping"
+	case a.Phase == api.PhaseRunning && a.Health == api.HealthUnhealthy:
+		return "unhealthy"
+	case a.Phase == api.PhaseRunning && a.Health != api.HealthHealthy:
+		return "starting"
+	}
+	return StatusOf(a)
+}
+
 // LastExit describes the instance's last exit, such as "exit code 139 (SIGSEGV)". It does not mention the memory limit
 // after an OOM kill. The allocation's reserved memory includes its sidecars, so it may differ from the limit that was
 // exceeded.

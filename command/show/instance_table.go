@@ -1,6 +1,7 @@
 package show
 
 import (
+	"cmp"
 	"net"
 	"slices"
 	"strconv"
@@ -70,22 +71,87 @@ func PrioritizeInstanceColumns(t *cli.Table) {
 	t.Optional = []string{"Desired", "Version", "CPU", "Memory", "Age", "Devices", "Restarts", "ID", "Node", "Health"}
 }
 
-// CurrentInstances returns the instances to show by default and the number that were hidden. It includes the current
-// and previous instance in each slot. Terminal instances are hidden if their slot has been removed from the job.
-func CurrentInstances(status *api.JobStatus) (shown []*api.Allocation, hidden int) {
+// CurrentInstances returns the current and the previous instance in each slot. It leaves out terminal instances whose
+// slot has been removed from the job.
+func CurrentInstances(status *api.JobStatus) (current []*api.Allocation) {
 	seen := map[api.SlotKey]int{}
 	for _, a := range status.Allocations {
 		task := status.Job.Task(a.Task)
 		slotRemoved := task == nil || a.Slot >= status.Job.Slots(task)
 		outdated := slotRemoved || seen[a.SlotKey()] > 1
-		if a.Phase.Terminal() && outdated {
-			hidden++
-			continue
+		if !a.Phase.Terminal() || !outdated {
+			seen[a.SlotKey()]++
+			current = append(current, a)
 		}
-		seen[a.SlotKey()]++
-		shown = append(shown, a)
 	}
-	return shown, hidden
+	return current
+}
+
+// maxBriefInstances leaves half of a small terminal for the rest of a job's status.
+const maxBriefInstances = 12
+
+// BriefInstances prints one table for all tasks of a job, followed by what is wrong with each instance. If there are
+// too many, those that need attention come first.
+func BriefInstances(s *cli.Session, f cli.Format, status *api.JobStatus, used Usage) {
+	all := relevantInstances(status)
+	if len(all) == 0 {
+		return
+	}
+	if len(all) > maxBriefInstances {
+		slices.SortStableFunc(all, func(a, b *api.Allocation) int { return cmp.Compare(calm(a), calm(b)) })
+	}
+	shown := all[:min(len(all), maxBriefInstances)]
+	t := cli.NewTable("Instance", "ID", "Node", "Version", "Status", "CPU", "Memory", "Restarts", "Age")
+	if slices.ContainsFunc(shown, func(a *api.Allocation) bool { return Addresses(a) != "" }) {
+		t.Header = append(t.Header, "Address")
+	}
+	t.ColorColumn(4, s.Style.State)
+	t.NoTruncate = []string{"Instance", "Status", "Address"}
+	t.Optional = []string{"Version", "CPU", "ID", "Age", "Memory", "Restarts", "Node"}
+	if len(status.Routes) > 0 { // The URL is the address that matters.
+		t.Optional = slices.Insert(t.Optional, 0, "Address")
+	}
+	notes := ProblemList{}
+	for _, a := range shown {
+		t.Add(a.Name, f.ID(a.ID), a.NodeName, strconv.FormatUint(a.JobVersion, 10), StateOf(a), used.CPU(a),
+			used.Memory(a), strconv.Itoa(a.Restarts), f.Ago(a.CreatedAt), Addresses(a))
+		notes.Add(a.Name, a.Note())
+	}
+	s.Print("\n")
+	s.PrintTable(f, t)
+	if more := len(all) - len(shown); more > 0 {
+		s.Print(s.Style.Paint(cli.Faint, "and "+cli.CountOf(more, "more instance")) + "\n")
+	}
+	notes.Print(s)
+	for _, note := range used.Notes() {
+		s.Print(note + "\n")
+	}
+}
+
+// relevantInstances returns each slot's current instance, and others that still run or are of a newer version.
+func relevantInstances(status *api.JobStatus) (relevant []*api.Allocation) {
+	var first *api.Allocation // of the slot
+	for _, a := range CurrentInstances(status) {
+		if first == nil || a.SlotKey() != first.SlotKey() {
+			first = a
+		}
+		failedUpdate := a.JobVersion > first.JobVersion && a.JobVersion == status.Job.Version
+		if a == first || !a.Phase.Terminal() || failedUpdate {
+			relevant = append(relevant, a)
+		}
+	}
+	return relevant
+}
+
+// calm is higher the less attention an instance needs.
+func calm(a *api.Allocation) int {
+	switch StateOf(a) {
+	case "complete":
+		return 2
+	case "running":
+		return 1
+	}
+	return 0
 }
 
 // TasksOf returns the sorted names of the tasks that appear in allocs.

@@ -13,8 +13,8 @@ import (
 	"cube/command/cli"
 )
 
-// AddAddresses adds the job's URLs, and the addresses that other tasks use to connect to the job.
-func AddAddresses(b *cli.Block, status *api.JobStatus) {
+// AddInternalAddresses adds the addresses that other tasks use to connect to the job.
+func AddInternalAddresses(b *cli.Block, status *api.JobStatus) {
 	for _, v := range status.Services {
 		host := api.ServiceHost(status.Job.Namespace(), strings.TrimSuffix(v.Name, "."+api.Zone))
 		for i, p := range v.Ports {
@@ -29,6 +29,10 @@ func AddAddresses(b *cli.Block, status *api.JobStatus) {
 			}
 		}
 	}
+}
+
+// AddPublicAddresses adds the job's published ports and URLs.
+func AddPublicAddresses(b *cli.Block, status *api.JobStatus) {
 	addPublishedPorts(b, status)
 	for _, v := range status.Routes {
 		note := cmp.Or(v.Problem, httpsNote(v.Certificate))

@@ -4,13 +4,17 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"cube/api"
 	"cube/command/cli"
 )
 
-// Jobs prints a table of jobs, or a hint if there are none.
-func Jobs(s *cli.Session, f cli.Format, jobs []*api.JobSummary) {
+// maxSites is the number of URLs listed for a job without -verbose.
+const maxSites = 5
+
+// Jobs prints a table of jobs, or a hint if there are none. sites has the URLs of each job, and may be nil.
+func Jobs(s *cli.Session, f cli.Format, jobs []*api.JobSummary, sites map[string][]string) {
 	if len(jobs) == 0 {
 		s.Print("No jobs. To create and run an example: cube task init && cube task run" + s.RepeatNamespace() +
 			" web.hcl\n")
@@ -18,8 +22,22 @@ func Jobs(s *cli.Session, f cli.Format, jobs []*api.JobSummary) {
 	}
 	t := cli.NewTable("Name", "Type", "Priority", "Status", "Running", "Submitted")
 	t.ColorColumn(3, s.Style.State)
+	if slices.ContainsFunc(jobs, func(j *api.JobSummary) bool { return len(sites[j.Name]) > 0 }) {
+		t.Header = append(t.Header, "URL")
+	}
+	t.NoTruncate = []string{"Name", "Status", "URL"}
+	t.Optional = []string{"Priority", "Type", "Submitted", "Running"}
 	for _, j := range jobs {
-		t.Add(j.Name, string(j.Type), strconv.Itoa(j.Priority), j.Status, RunningOf(j), f.Ago(j.SubmittedAt))
+		urls := sites[j.Name]
+		first := strings.Join(urls[:min(len(urls), 1)], "")
+		t.Add(j.Name, string(j.Type), strconv.Itoa(j.Priority), j.Status, RunningOf(j), f.Ago(j.SubmittedAt), first)
+		for i := 1; i < len(urls); i++ {
+			if i == maxSites && !f.Verbose {
+				t.Continue(fmt.Sprintf("and %d more", len(urls)-i))
+				break
+			}
+			t.Continue(urls[i])
+		}
 	}
 	s.PrintTable(f, t)
 }

@@ -35,6 +35,18 @@ func Problems(s *cli.Session, problems []api.Problem, more int) {
 		return
 	}
 	s.Section("Problems")
+	printProblems(s, problems, more)
+}
+
+// LeadingProblems is like Problems, for the top of a job's screen.
+func LeadingProblems(s *cli.Session, problems []api.Problem, more int) {
+	if len(problems) > 0 {
+		printProblems(s, problems, more)
+		s.Print("\n")
+	}
+}
+
+func printProblems(s *cli.Session, problems []api.Problem, more int) {
 	for _, p := range problems {
 		printProblem(s, &p)
 	}

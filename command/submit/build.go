@@ -1,19 +1,23 @@
 package submit
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
-	"sync"
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/api/wording"
 	"cube/command/cli"
+	"cube/command/project"
 	"cube/internal/lib/ociarchive"
 	"cube/jobspec"
 )
@@ -49,6 +53,15 @@ func (p *Project) buildImages(ctx context.Context, nodes api.Nodes,
 		return nil, err
 	}
 	defer files.noteLeftOut(s)
+	builds, err := p.prepareBuilds(ctx, file.Jobs)
+	if err != nil {
+		return nil, err
+	}
+	if len(builds) > 0 && pushTo != nil {
+		if err := p.checkBeforeBuild(ctx, pushTo); err != nil {
+			return nil, cli.Failed(err, "running %q", p.source.Name())
+		}
+	}
 	images, err = p.packSeeds(ctx, file.Jobs, pushTo != nil)
 	if err != nil {
 		return images, cli.Failed(err, "reading %q", sub.FileName)
@@ -58,91 +71,140 @@ func (p *Project) buildImages(ctx context.Context, nodes api.Nodes,
 	if err != nil {
 		return images, cli.Failed(err, "packing artifacts")
 	}
-	if sub.From != "" {
+	if len(builds) == 0 {
 		return images, nil
 	}
-	var done finishedBuilds
-	platform := sync.OnceValue(func() string { return defaultPlatform(ctx, s, nodes) })
-	for _, j := range file.Jobs {
-		for _, b := range j.Builds() {
-			i := builtImage{namespace: j.RootNamespace(), task: b.Task}
-			b.Pull = b.Pull || sub.Pull == api.PullAll
-			if b.Platform == "" {
-				b.Platform = platform()
-			}
-			tag, err := done.buildOnce(ctx, s, files, j, b)
-			if err == nil {
-				err = i.export(ctx, s, tag, pushTo, images)
-			}
-			if err != nil {
-				return images, cli.Failed(err, "building %q", cli.TaskPath(j.Name, b.Task))
-			}
+	ctx, stop := s.Interrupt(ctx) // The copy of the build's context must also be removed after Ctrl-C.
+	defer stop()
+	platform := ""
+	if slices.ContainsFunc(builds, func(b *build) bool { return b.Platform == "" }) {
+		platform = defaultPlatform(ctx, s, nodes)
+	}
+	for n, b := range builds {
+		b.Platform = cmp.Or(b.Platform, platform)
+		i, err := p.buildImage(ctx, b, builds[:n], pushTo, images)
+		if err == nil {
 			images = append(images, i)
-			if err := checkPlatform(j, b, i.archive.Architecture); err != nil {
-				return images, cli.Failed(err, "building %q", cli.TaskPath(j.Name, b.Task))
-			}
-			sub.Built = append(sub.Built, api.BuiltImage{Job: j.Name, Task: b.Task, Digest: i.archive.Digest(),
-				Architecture: i.archive.Architecture, Volumes: i.archive.Volumes, Ports: i.archive.Ports})
+			err = checkPlatform(b.job, b.Build, i.archive.Architecture)
 		}
+		if err != nil {
+			return images, cli.Failed(cmp.Or(ctx.Err(), err), "building %q", b.name())
+		}
+		sub.Built = append(sub.Built, api.BuiltImage{Job: b.job.Name, Task: b.Task, Digest: i.archive.Digest(),
+			Architecture: i.archive.Architecture, Volumes: i.archive.Volumes, Ports: i.archive.Ports})
 	}
 	return images, nil
 }
 
-// finishedBuild is a build block that this command has run.
-type finishedBuild struct {
-	settings api.Build // without the task
-	dir      string    // that its paths are relative to
-	tag      string
-}
-
-type finishedBuilds []finishedBuild
-
-// buildOnce is like buildImage, but tasks with equal build blocks, such as an app and its worker, share one build.
-func (done *finishedBuilds) buildOnce(ctx context.Context, s *cli.Session, files *Files, j *api.Job,
-	b api.Build) (string, error) {
-	settings := b
-	settings.Task = ""
-	dir := filepath.Dir(j.Source.FileName)
-	for _, earlier := range *done {
-		if earlier.dir == dir && reflect.DeepEqual(earlier.settings, settings) {
-			return earlier.tag, nil
+// checkBeforeBuild returns the refusal that the submission would get, whatever its builds produce.
+func (p *Project) checkBeforeBuild(ctx context.Context, cluster api.Cluster) error {
+	sub := p.Submission
+	sub.BeforeBuild = true
+	forecast, err := cluster.PlanJobs(ctx, sub)
+	if err != nil {
+		return err
+	}
+	p.s.PrintWarnings(forecast.Warnings)
+	p.warned = forecast.Warnings
+	var losses []api.Loss
+	for _, j := range forecast.Jobs {
+		for _, l := range j.Losses {
+			if !p.s.Flags.Consent.CoversLoss(&l) {
+				losses = append(losses, l)
+			}
 		}
 	}
-	tag, err := buildImage(ctx, s, files, j, b)
-	if err != nil {
-		return "", err
+	if len(losses) > 0 {
+		return wording.LossError(losses)
 	}
-	*done = append(*done, finishedBuild{settings: settings, dir: dir, tag: tag})
-	return tag, nil
+	return nil
 }
 
-// buildImage runs 'docker build' and returns the image's name in the engine.
-func buildImage(ctx context.Context, s *cli.Session, files *Files, j *api.Job, b api.Build) (string, error) {
+// build is a build block whose files and secrets are there.
+type build struct {
+	api.Build
+	job             *api.Job
+	dir, dockerfile string
+	root            *project.Root
+	secrets, env    []string // see buildSecrets
+	tag             string   // the image's name in the engine, once it is built
+}
+
+func (b *build) name() string { return cli.TaskPath(b.job.Name, b.Task) }
+
+// sameAs reports whether both blocks give the same image, as those of an app and its worker do.
+func (b *build) sameAs(other *build) bool {
+	settings := other.Build
+	settings.Task = b.Task
+	sameDirectory := filepath.Dir(b.job.Source.FileName) == filepath.Dir(other.job.Source.FileName)
+	return sameDirectory && reflect.DeepEqual(b.Build, settings)
+}
+
+// prepareBuilds checks all build blocks, so that a mistake in the last one isn't found after the others have run.
+func (p *Project) prepareBuilds(ctx context.Context, jobs []*api.Job) (builds []*build, _ error) {
+	if p.Submission.From != "" {
+		return nil, nil
+	}
+	for _, j := range jobs {
+		for _, block := range j.Builds() {
+			block.Pull = block.Pull || p.Submission.Pull == api.PullAll
+			b, err := prepareBuild(ctx, p.s, &p.inputs.Files, j, block)
+			if err != nil {
+				return nil, cli.Failed(err, "building %q", cli.TaskPath(j.Name, block.Task))
+			}
+			builds = append(builds, b)
+		}
+	}
+	return builds, nil
+}
+
+func prepareBuild(ctx context.Context, s *cli.Session, files *Files, j *api.Job, b api.Build) (*build, error) {
 	// If the file was read from standard input, its paths are relative to the working directory.
 	dir, err := filepath.Abs(resolvePath(filepath.Dir(j.Source.FileName), b.Context))
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	dockerfile := filepath.Clean(resolvePath(dir, b.Dockerfile))
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
-		return "", buildError(j, b, "context", "directory not found: %s", dir)
+		return nil, buildError(j, b, "context", "directory not found: %s", dir)
 	}
 	if info, err := os.Stat(dockerfile); err != nil || info.IsDir() {
-		return "", buildError(j, b, "dockerfile", "file not found: %s. Create it, or set dockerfile", dockerfile)
+		return nil, buildError(j, b, "dockerfile", "file not found: %s. Create it, or set dockerfile", dockerfile)
 	}
 	root := files.repository(j.Source.FileName)
 	if _, err := root.Resolve(dir); err != nil {
-		return "", buildError(j, b, "context", "cannot build %s: %w", dir, withAllowHint(err))
+		return nil, buildError(j, b, "context", "cannot build %s: %w", dir, withAllowHint(err))
 	}
 	if _, err := root.Resolve(dockerfile); err != nil {
-		return "", buildError(j, b, "dockerfile", "cannot read %s: %w", dockerfile, withAllowHint(err))
+		return nil, buildError(j, b, "dockerfile", "cannot read %s: %w", dockerfile, withAllowHint(err))
 	}
-	options := buildOptions(b, dir, dockerfile)
+	secrets, env, err := buildSecrets(ctx, s, files, j, b)
+	if err != nil {
+		return nil, err
+	}
+	return &build{Build: b, job: j, dir: dir, dockerfile: dockerfile, root: root, secrets: secrets, env: env}, nil
+}
+
+// buildImage runs a build, unless one of the earlier ones was the same, and exports its image.
+func (p *Project) buildImage(ctx context.Context, b *build, earlier []*build, pushTo api.Cluster,
+	exported builtImages) (builtImage, error) {
+	i := builtImage{namespace: b.job.RootNamespace(), task: b.Task}
+	if same := slices.IndexFunc(earlier, b.sameAs); same >= 0 {
+		b.tag = earlier[same].tag
+	} else if err := b.run(ctx, p.s, &p.inputs.Files); err != nil {
+		return i, err
+	}
+	err := i.export(ctx, p.s, b.tag, pushTo, exported)
+	return i, err
+}
+
+// run runs 'docker build', and sets the tag.
+func (b *build) run(ctx context.Context, s *cli.Session, files *Files) error {
 	// The tag keeps the image in Docker's build cache. It is derived from the build options, so that concurrent builds
 	// of different projects or branches don't export each other's images.
-	sum := sha256.Sum256(fmt.Appendf(nil, "%s %q", j.Name, options))
-	tag := fmt.Sprintf("cube-build/%s:%.6x", b.Task, sum)
-	args := []string{"build", "--tag=" + tag}
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s %q", b.job.Name, buildOptions(b.Build, b.dir, b.dockerfile)))
+	b.tag = fmt.Sprintf("cube-build/%s:%.6x", b.Task, sum)
+	args := []string{"build", "--tag=" + b.tag}
 	if b.Pull {
 		args = append(args, "--pull")
 	}
@@ -153,38 +215,53 @@ func buildImage(ctx context.Context, s *cli.Session, files *Files, j *api.Job, b
 		// A custom builder may not load the image into the engine. The tag would then refer to an earlier build.
 		args = append(args, "--load")
 	}
-	secrets, env, err := buildSecrets(ctx, s, files, j, b)
+	copied, err := b.root.CopyBuild(ctx, b.dir, b.dockerfile)
 	if err != nil {
-		return "", err
-	}
-	copied, err := root.CopyBuild(ctx, dir, dockerfile)
-	if err != nil {
-		return "", buildError(j, b, "context", "%w", withAllowHint(err))
+		return buildError(b.job, b.Build, "context", "%w", withAllowHint(err))
 	}
 	defer copied.Close()
-	if len(copied.LeftOut) > 0 {
+	noteLeftOut := func() {
 		s.LogStep(false, "leaving %s out of the build (to include a path, use -allow-read)",
 			brief.List(copied.LeftOut, 3))
 	}
-	warnAboutCopiedSecrets(s, root, j, b, copied, files.secret)
-	args = slices.Concat(args, secrets, buildOptions(b, copied.Context, copied.Dockerfile))
+	routine := s.Brief && len(copied.LeftOut) == 1 && filepath.Base(copied.LeftOut[0]) == ".git"
+	if len(copied.LeftOut) > 0 && !routine {
+		noteLeftOut()
+	}
+	warnAboutCopiedSecrets(s, b.root, b.job, b.Build, copied, files.secret)
+	args = slices.Concat(args, b.secrets, buildOptions(b.Build, copied.Context, copied.Dockerfile))
 	cmd, err := dockerCommand(ctx, s, args...)
 	if err != nil {
-		return "", err
+		return err
 	}
-	cmd.Env = append(cmd.Env, env...)
-	cmd.Stdout, cmd.Stderr = s.Stderr, s.Stderr
-	if len(b.SensitiveArgs) > 0 { // Docker prints each instruction with its arguments expanded.
-		masked := newMaskingWriter(s.Stderr, b.SensitiveArgs)
-		defer masked.flush()
-		cmd.Stdout, cmd.Stderr = masked, masked
-	}
-	s.LogStep(true, "Building %q", cli.TaskPath(j.Name, b.Task))
-	if err := cmd.Run(); err != nil {
-		return "", fmt.Errorf("'docker build' failed (%w): see its output above. Nothing was submitted%s", err,
+	cmd.Env = append(cmd.Env, b.env...)
+	if err := b.follow(ctx, s, cmd); err != nil {
+		if routine && ctx.Err() == nil {
+			noteLeftOut()
+		}
+		return fmt.Errorf("'docker build' failed (%w): see its output above. Nothing was submitted%s", err,
 			emulationAdvice(b.Platform))
 	}
-	return tag, nil
+	return nil
+}
+
+// follow runs the command. A brief session only prints its output if it fails.
+func (b *build) follow(ctx context.Context, s *cli.Session, cmd *exec.Cmd) error {
+	held := &buildLog{s: s}
+	var out io.Writer = held
+	if !s.Brief {
+		out = s.Stderr
+	}
+	masked := newMaskingWriter(out, b.SensitiveArgs) // Docker prints each instruction with its arguments expanded.
+	cmd.Stdout, cmd.Stderr = masked, masked
+	end := s.Begin(ctx, fmt.Sprintf("Building %q", b.name()), true)
+	err := cmd.Run()
+	masked.flush()
+	end()
+	if err != nil && ctx.Err() == nil {
+		held.release(s.Stderr)
+	}
+	return err
 }
 
 // export reads the image from Docker, unless an earlier build has had the same result, as with an app and its worker.
@@ -205,6 +282,9 @@ func (i *builtImage) export(ctx context.Context, s *cli.Session, tag string, pus
 	if pushTo != nil {
 		i.stored = storedLayers(ctx, pushTo, string(i.namespace))
 		needed = notAmong(i.stored)
+	}
+	if s.Brief { // Otherwise, exportImage says what it does.
+		defer s.Begin(ctx, "Reading the image from Docker", false)()
 	}
 	i.archive, err = exportImage(ctx, s, tag, needed)
 	return err
@@ -269,23 +349,30 @@ func (p *Project) push(ctx context.Context, cluster api.Cluster, images builtIma
 	if _, err := cluster.PlanJobs(ctx, sub); err != nil {
 		return err
 	}
+	ctx, stop := s.Interrupt(ctx)
+	defer stop()
 	for _, i := range images {
-		name, title := i.describe()
-		manifest, err := i.archive.Manifest(i.stored)
-		if err != nil {
-			return err
-		}
-		push := api.ImagePush{Namespace: string(i.namespace), Name: name, ImageManifest: manifest}
-		smallArtifactOrSeed := i.localID == "" && push.Size() < api.MaxBlobChunk
-		quiet := p.compose != nil && smallArtifactOrSeed // A Compose project has many of them.
-		if !quiet {
-			s.LogStep(true, "Pushing %s (%s)", title, api.ShortDigest(i.archive.Digest()))
-		}
-		if _, err := uploadImage(ctx, s, cluster, push, i.archive, quiet); err != nil {
+		if err := p.pushImage(ctx, cluster, i); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (p *Project) pushImage(ctx context.Context, cluster api.Cluster, i builtImage) error {
+	name, title := i.describe()
+	manifest, err := i.archive.Manifest(i.stored)
+	if err != nil {
+		return err
+	}
+	push := api.ImagePush{Namespace: string(i.namespace), Name: name, ImageManifest: manifest}
+	smallArtifactOrSeed := i.localID == "" && push.Size() < api.MaxBlobChunk
+	quiet := p.compose != nil && smallArtifactOrSeed // A Compose project has many of them.
+	if !quiet {
+		defer p.s.Begin(ctx, fmt.Sprintf("Pushing %s (%s)", title, api.ShortDigest(i.archive.Digest())), false)()
+	}
+	_, err = uploadImage(ctx, p.s, cluster, push, i.archive, quiet)
+	return err
 }
 
 func (images builtImages) close() {

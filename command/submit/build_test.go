@@ -25,7 +25,7 @@ func TestBuildStaysInRepository(t *testing.T) {
 		{"link", "Dockerfile", "cannot build"},
 		{"..", "deploy/link/Dockerfile", "cannot read"}, // the context itself is allowed
 	} {
-		_, err := buildImage(t.Context(), nil, &Files{}, job,
+		_, err := prepareBuild(t.Context(), nil, &Files{}, job,
 			api.Build{Context: c.context, Dockerfile: c.dockerfile})
 		if text := fmt.Sprint(err); !strings.Contains(text, c.want) || !strings.Contains(text, "-allow-read") {
 			t.Errorf("%+v: %v", c, err)

@@ -77,7 +77,7 @@ func exportImage(ctx context.Context, s *cli.Session, name string,
 		}
 		why = ": " + err.Error()
 	}
-	s.LogStep(false, "exporting the whole image%s", why)
+	s.LogRoutine("exporting the whole image%s", why)
 	return saveImage(ctx, s, name)
 }
 
@@ -125,7 +125,7 @@ func receiveImage(ctx context.Context, s *cli.Session, image localImage,
 	}
 	layers := image.RootFS.Layers
 	if skipped := slices.DeleteFunc(slices.Clone(layers), needed); len(skipped) < len(layers) {
-		s.LogStep(false, "exporting %d of %s", len(layers)-len(skipped), cli.CountOf(len(layers), "layer"))
+		s.LogRoutine("exporting %d of %s", len(layers)-len(skipped), cli.CountOf(len(layers), "layer"))
 	}
 	return receiver.Receive(func() error {
 		_, err := runDocker(ctx, s, "push", target)

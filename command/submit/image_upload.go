@@ -50,7 +50,7 @@ func uploadImage(ctx context.Context, s *cli.Session, cluster api.Cluster, push 
 	for {
 		image, err := u.attempt(ctx)
 		if err == nil && !quiet {
-			s.LogStep(false, "sent %s of %s", api.FormatBytes(u.sent), api.FormatBytes(push.Size()))
+			s.LogRoutine("sent %s of %s", api.FormatBytes(u.sent), api.FormatBytes(push.Size()))
 		}
 		if err == nil {
 			return image, nil
@@ -138,6 +138,6 @@ func (u *imageUpload) report(sent, total int64) {
 	u.progressAt = u.s.Now()
 	if u.sent < total && u.progressAt.Sub(u.reportedAt) >= uploadReportInterval {
 		u.reportedAt = u.progressAt
-		u.s.LogStep(false, "uploading: %s of %s", api.FormatBytes(u.sent), api.FormatBytes(total))
+		u.s.LogRoutine("uploading: %s of %s", api.FormatBytes(u.sent), api.FormatBytes(total))
 	}
 }

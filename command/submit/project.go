@@ -3,6 +3,7 @@ package submit
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"cube/api"
 	"cube/command/cli"
@@ -20,6 +21,7 @@ type Project struct {
 	pull     api.PullPolicy
 	compose  *composeInput // nil unless it is a Compose project
 	reseeded []string      // the volumes whose files the submission is meant to replace
+	warned   []api.Problem // the warnings that were printed before the build
 }
 
 // Read reads a project with the files that it names and its variables. It builds nothing.
@@ -43,7 +45,7 @@ func (p *Project) read(ctx context.Context) (sub api.Submission, err error) {
 		return p.inputs.directorySubmission(ctx, p.s, p.source.Path)
 	default:
 		if other := compose.Find("."); other != "" && !p.source.named {
-			fmt.Fprintf(p.s.Stderr, "Using %s. For %s, add a dot to the command\n", cli.Printable(p.source.Path), other)
+			fmt.Fprintf(p.s.Stderr, "Using %s. For Compose, name its file: %s\n", cli.Printable(p.source.Path), other)
 		}
 		sub, err = p.inputs.taskFileSubmission(p.s, p.source)
 	}
@@ -96,12 +98,12 @@ func (p *Project) Submit(ctx context.Context, cluster api.Cluster, terms Terms) 
 	}
 	p.Submission.Commit = currentCommit(ctx, p.s, p.Submission.FileName)
 	p.Submission.Pull = p.pull
+	p.Submission.AcceptPublic = terms.AcceptPublic
+	p.Submission.AcceptHostAccess = terms.AcceptHostAccess
 	if err := p.buildAndPush(ctx, cluster); err != nil {
 		return nil, err
 	}
 	p.Submission.CheckIndex = terms.CheckIndex
-	p.Submission.AcceptPublic = terms.AcceptPublic
-	p.Submission.AcceptHostAccess = terms.AcceptHostAccess
 	if err := p.compose.checkKept(ctx, cluster, p.Submission); err != nil {
 		return nil, cli.Failed(err, "running %q", p.source.Name())
 	}
@@ -110,6 +112,9 @@ func (p *Project) Submit(ctx context.Context, cluster api.Cluster, terms Terms) 
 	if err != nil {
 		return nil, cli.Failed(err, "running %q", p.source.Name())
 	}
+	registered.Warnings = slices.DeleteFunc(registered.Warnings, func(w api.Problem) bool {
+		return slices.ContainsFunc(p.warned, func(early api.Problem) bool { return early.Line() == w.Line() })
+	})
 	return registered, nil
 }
 

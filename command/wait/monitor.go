@@ -36,9 +36,8 @@ type Monitor struct {
 func NewMonitor(s *cli.Session, cluster api.Cluster, timeout cli.TimeoutFlag, verbose bool) *Monitor {
 	m := &Monitor{Session: s, cluster: cluster, timeout: timeout, verbose: verbose, printed: map[string]bool{},
 		errors: startErrors{}}
-	if s.IsTerminal() {
-		m.screen = &terminalScreen{out: cli.Unguarded(s.Stdout), now: s.Now, size: s.Size, style: s.Style,
-			verbose: verbose, started: s.Now()}
+	if s.Redraws() {
+		m.screen = &terminalScreen{Session: s, verbose: verbose, started: s.Now()}
 	} else {
 		m.screen = &plainScreen{out: s.Stdout, now: s.Now, verbose: verbose, last: map[string]printedLine{},
 			errors: m.errors}
@@ -46,11 +45,32 @@ func NewMonitor(s *cli.Session, cluster api.Cluster, timeout cli.TimeoutFlag, ve
 	return m
 }
 
+// showTasks makes the screen sum up the instances of each task, and leave out the tasks that don't change.
+func (m *Monitor) showTasks() {
+	switch screen := m.screen.(type) {
+	case *terminalScreen:
+		screen.changed = changedTasks{}
+	case *plainScreen:
+		m.screen = &milestoneScreen{plainScreen: screen, changed: changedTasks{}, told: map[string]milestoneLine{},
+			troubles: map[[2]string]bool{}}
+	}
+}
+
 // result is the outcome of waiting on a set of jobs.
 type result struct {
 	detached bool // the user pressed Ctrl-C
 	timedOut bool
 	outcomes map[string]outcome // outcomes holds each job's final outcome. It is nil if the user detached.
+}
+
+// failed reports whether a condition has not been met.
+func (r result) failed() bool {
+	for _, o := range r.outcomes {
+		if o.state != met {
+			return true
+		}
+	}
+	return false
 }
 
 // observation is the result of a job query.
@@ -193,11 +213,11 @@ func (m *Monitor) report(r result, detached string) error {
 	for _, job := range cli.SortedKeys(r.outcomes) {
 		o := r.outcomes[job]
 		if o.state == met {
-			m.screen.log(true, capitalize(o.summary))
+			m.screen.log(true, o.text())
 			continue
 		}
 		err = cli.ExitCode(cli.ExitNotPlaced)
-		text := capitalize(o.summary)
+		text := o.text()
 		if r.timedOut {
 			text = fmt.Sprintf("Timed out after %s: %s", cli.Duration(m.timeout.Duration), o.summary)
 		}
@@ -266,8 +286,18 @@ type condition interface {
 type outcome struct {
 	state       conditionState
 	summary     string   // summary starts with a lowercase letter. It is empty until the condition is resolved.
+	advice      string   // follows the summary of a condition that is met; may end with a command
 	reasons     []string // reasons explains why the condition is not met. The strings are safe to print.
 	hasDeadline bool     // true if the wait is bounded by a deadline from the task file
+}
+
+// text returns the outcome as a heading.
+func (o *outcome) text() string {
+	text := capitalize(o.summary)
+	if o.advice != "" {
+		text += ". " + o.advice
+	}
+	return text
 }
 
 type conditionState int
@@ -280,6 +310,11 @@ const (
 
 func metOutcome(format string, args ...any) outcome {
 	return outcome{state: met, summary: fmt.Sprintf(format, args...)}
+}
+
+func (o outcome) withAdvice(advice string) outcome {
+	o.advice = advice
+	return o
 }
 
 func unmetOutcome(summary string, reasons ...string) outcome {

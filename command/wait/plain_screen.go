@@ -39,7 +39,7 @@ func (p *plainScreen) show(lines []instanceLine) {
 	now := p.now()
 	for _, l := range lines {
 		old, known := p.last[l.name]
-		if known && old.line == l {
+		if known && old.line.text(true) == l.text(true) {
 			continue
 		}
 		onlyNoteChanged := known && old.line.sameState(l)
@@ -53,14 +53,6 @@ func (p *plainScreen) show(lines []instanceLine) {
 		if l.id == "" && awaitsInstance {
 			continue // The slot waits for its next instance. If none comes, the outcome says why.
 		}
-		text := l.name
-		if l.id != "" {
-			text += fmt.Sprintf(" %s on %s", l.shortID(p.verbose), cli.OrNone(l.node))
-		}
-		text += ": " + l.status()
-		if l.note != "" {
-			text += ": " + l.note
-		}
-		p.log(false, p.errors.abridge(cli.Printable(text)))
+		p.log(false, p.errors.abridge(cli.Printable(l.text(p.verbose))))
 	}
 }

@@ -18,6 +18,7 @@ func ForRebalance(ctx context.Context, s *cli.Session, cluster api.Cluster, star
 	defer stop()
 	m := NewMonitor(s, cluster, cli.TimeoutFlag{}, false)
 	m.screen.log(true, cli.Printable(show.RebalanceText(started, s.Now())))
+	defer m.screen.finish()
 	last, offline := "", false
 	var index uint64
 	for {

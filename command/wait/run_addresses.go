@@ -2,7 +2,6 @@ package wait
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -20,20 +19,26 @@ const (
 	EdgePoll = 100 * time.Millisecond
 )
 
-// printAddresses prints the addresses of the jobs.
+// printAddresses prints where visitors reach the jobs. If there is no such place, it prints where other tasks do.
 func (m *runMonitor) printAddresses(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, EdgeWait)
 	defer cancel()
+	var internal, public cli.Block
 	for _, name := range cli.SortedKeys(m.jobs) {
-		var b cli.Block
 		if status := m.jobs[name].status; status != nil {
-			show.AddAddresses(&b, m.awaitEdges(ctx, status))
+			show.AddInternalAddresses(&internal, status)
+			show.AddPublicAddresses(&public, m.awaitEdges(ctx, status))
 		}
-		if len(m.jobs) > 1 && len(b.Keys) > 0 {
-			m.Print(fmt.Sprintf("==> Addresses of job %q\n", name))
-		}
+	}
+	if len(public.Keys) > 0 && !m.verbose {
+		internal = cli.Block{}
+	}
+	for _, b := range []cli.Block{internal, public} {
 		for i, key := range b.Keys {
-			m.Print("    " + key + ": " + b.Values[i] + "\n")
+			if line := "    " + key + ": " + b.Values[i] + "\n"; !m.printed[line] { // Jobs share their edges.
+				m.printed[line] = true
+				m.Print(line)
+			}
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"cube/api"
 	"cube/api/logmerge"
 	"cube/api/rest"
+	"cube/api/wording"
 	"cube/command/cli"
 	"cube/command/show"
 )
@@ -29,6 +30,7 @@ type runCondition struct {
 	readErr error // permanent error from reading the job
 
 	completeAtFirst bool // the job was already complete when it was first read
+	readyAtFirst    bool // likewise, it was already ready
 	wasHeld         bool // the job has waited for another task's release step
 	// earlierRestarts holds, by instance ID, the restarts from before this version's deployment.
 	earlierRestarts map[string]int
@@ -48,6 +50,7 @@ func (c *runCondition) observe(status *api.JobStatus, err error) {
 	}
 	if c.status == nil {
 		c.completeAtFirst = status.Summary.Status == api.JobComplete
+		c.readyAtFirst = status.Job.Version == c.version && status.Readiness.State == api.ReadinessReady
 		c.earlierRestarts = restartsBeforeDeployment(status)
 		c.earlierRuns = c.runsBeforeSubmission(status)
 	}
@@ -81,9 +84,9 @@ func (c *runCondition) check(now time.Time) outcome {
 	case c.status.Job.Version > c.version:
 		return c.superseded()
 	case r.Needs == api.DeploymentPromote:
-		return metOutcome("%s. To update the rest, run 'cube deployment promote %s'", r.Summary, c.hintName)
+		return metOutcome("%s", r.Summary).withAdvice("To update the rest, run 'cube deployment promote " + c.hintName + "'")
 	case r.Needs == api.DeploymentResume:
-		return unmetOutcome(r.Summary, "To resume the deployment, run: cube deployment resume "+c.hintName)
+		return unmetOutcome(r.Summary)
 	case r.State == api.ReadinessReady:
 		return c.ready(now)
 	case r.Started && !c.awaitsBatch && !c.dispatched:
@@ -93,10 +96,6 @@ func (c *runCondition) check(now time.Time) outcome {
 		return metOutcome("job %q version %d: %d of %[3]d instances running or complete", c.name, c.version, r.Desired)
 	}
 	o := c.outcome(r.State, r.Summary)
-	// Don't suggest restarting a dispatched job. Only a new dispatch picks up a fix to its parent.
-	if c.status.Summary.Status == api.JobFailed && !c.dispatched {
-		o.reasons = append(o.reasons, RerunHint(c.hintName))
-	}
 	o.hasDeadline = c.outlastsTimeout()
 	return o
 }
@@ -152,11 +151,24 @@ func (c *runCondition) ready(now time.Time) outcome {
 	case c.dispatched:
 		return metOutcome("job %q is complete", c.name)
 	case c.status.Job.Launches():
-		return metOutcome("%s. %s", summary, show.NextRun(c.status, c.hintName, now))
+		return metOutcome("%s", summary).withAdvice(show.NextRun(c.status, c.hintName, now))
 	case c.unchanged && c.completeAtFirst:
-		return metOutcome("%s, so nothing was run. %s", summary, RerunHint(c.hintName))
+		return metOutcome("%s, so nothing was run", summary).withAdvice(RerunHint(c.hintName))
 	}
 	return metOutcome("%s", summary)
+}
+
+// leftAlone reports whether the command has had no effect on a job that keeps running or waits for its next run.
+func (c *runCondition) leftAlone() bool {
+	if !c.unchanged || !c.readyAtFirst || c.completeAtFirst {
+		return false
+	}
+	d := c.status.Deployment
+	return d == nil || d.Status == api.DeploymentSuccessful
+}
+
+func (c *runCondition) noChanges() string {
+	return fmt.Sprintf("no changes: job %q is at version %d", c.name, c.version)
 }
 
 // outlastsTimeout reports whether only an explicit -timeout ends the wait. A deployment and a release step have their
@@ -223,7 +235,7 @@ func (c *runCondition) timedOut() outcome {
 const notPlaced = "not placed"
 
 func (c *runCondition) lines() []instanceLine {
-	if !c.atAwaitedVersion() {
+	if !c.atAwaitedVersion() || c.status.Job.Launches() {
 		return nil
 	}
 	var out []instanceLine
@@ -233,20 +245,28 @@ func (c *runCondition) lines() []instanceLine {
 		line := c.line(a)
 		healthy := a.Phase == api.PhaseRunning && a.Health == api.HealthHealthy
 		awaitsUpdate := a.JobVersion != c.version && healthy
-		untouched := a.CreateIndex < c.submitted && (line.done || awaitsUpdate)
-		// Hide the untouched instances of a Compose project. It has many services, and most runs change only one.
-		hidden := untouched && c.status.Job.AutoVolumes
-		if !hidden {
-			out = append(out, line)
+		line.task = cli.TaskPath(c.name, a.Task)
+		line.ready = line.done && (healthy || a.Phase == api.PhaseComplete)
+		line.untouched = a.CreateIndex < c.submitted && (line.ready || awaitsUpdate)
+		line.trouble = c.troubleOf(a)
+		if a.JobVersion < c.version {
+			line.awaits = c.awaited(a.Task)
 		}
+		out = append(out, line)
 	}
 	for _, a := range c.status.Surplus() {
-		out = append(out, instanceLine{name: a.Name, id: a.ID, node: a.NodeName, phase: "stopping"})
+		out = append(out, instanceLine{name: a.Name, id: a.ID, node: a.NodeName, phase: "stopping",
+			task: cli.TaskPath(c.name, a.Task), surplus: true})
 	}
+	if c.status.Job.Type.EveryNode() {
+		return out // system jobs don't have a fixed instance count
+	}
+	return append(out, c.emptySlots(placed)...)
+}
+
+// emptySlots returns a line for each slot that isn't among those with an instance.
+func (c *runCondition) emptySlots(placed map[string]bool) (out []instanceLine) {
 	for _, task := range c.status.Job.Tasks {
-		if c.status.Job.Type.EveryNode() {
-			break // system jobs don't have a fixed instance count
-		}
 		phase := notPlaced
 		if task.Parallel > 0 || c.status.Job.Run.Queued {
 			phase = api.JobQueued
@@ -254,11 +274,50 @@ func (c *runCondition) lines() []instanceLine {
 		for n := range c.status.Job.CountOf(task) {
 			name := api.InstanceName(c.name, task.Name, uint32(n))
 			if !placed[name] {
-				out = append(out, instanceLine{name: name, phase: phase})
+				out = append(out, instanceLine{name: name, phase: phase, awaits: c.awaited(task.Name),
+					task: cli.TaskPath(c.name, task.Name)})
 			}
 		}
 	}
 	return out
+}
+
+// isRoutine reports whether an explanation only says that a task waits for another one or for a release step.
+func (c *runCondition) isRoutine(x api.Explanation) bool {
+	inTrouble := len(x.Filters) > 0 || x.Retry != nil || x.GaveUp
+	if inTrouble || x.Placed+x.Waiting < x.Wanted {
+		return false
+	}
+	return x.Waiting > 0 || len(c.status.Job.Unreleased)+len(c.status.Job.Holds) > 0
+}
+
+// awaited returns the value for instanceLine.awaits.
+func (c *runCondition) awaited(task string) string {
+	if e := c.status.Evaluation; e != nil {
+		for _, x := range e.Explanations {
+			if x.Task == task && c.isRoutine(x) {
+				return wording.Reason(x.Note)
+			}
+		}
+	}
+	return ""
+}
+
+// troubleOf returns the value for instanceLine.trouble.
+func (c *runCondition) troubleOf(a *api.Allocation) string {
+	switch {
+	case a.JobVersion < c.version || a.Desired == api.DesiredStop:
+		return ""
+	case a.Phase == api.PhaseFailed || a.Phase == api.PhaseLost:
+		return a.Phase.String()
+	case a.Phase == api.PhaseRunning && a.Health == api.HealthUnhealthy:
+		return "unhealthy"
+	case a.Phase == api.PhaseComplete || a.Health == api.HealthHealthy:
+		return ""
+	case a.Restarts > 0 && !a.Excused:
+		return "restarting"
+	}
+	return ""
 }
 
 func (c *runCondition) line(a *api.Allocation) instanceLine {

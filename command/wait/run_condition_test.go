@@ -2,6 +2,7 @@ package wait
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -56,7 +57,8 @@ func TestRunEndsWithItsDeployment(t *testing.T) {
 						JobVersion: 2, Phase: api.PhaseRunning, Health: api.HealthHealthy})
 			}
 			g.observe(judged(status), nil)
-			if v := g.check(time.Unix(1, 0)); v.state != c.want || v.summary != c.summary {
+			if v := g.check(time.Unix(1, 0)); v.state != c.want ||
+				strings.TrimSuffix(v.summary+". "+v.advice, ". ") != c.summary {
 				t.Errorf("%v %q", v.state, v.summary)
 			}
 		})

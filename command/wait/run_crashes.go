@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"cube/api"
 	"cube/api/logmerge"
@@ -71,8 +70,7 @@ func (m *runMonitor) noteCrashes(ctx context.Context, c *runCondition) {
 func (m *runMonitor) printCrashes(ctx context.Context, shown []string) {
 	for _, x := range m.crashes {
 		tail := <-x.tail
-		alreadyShown := slices.ContainsFunc(shown, func(s string) bool { return strings.Contains(s, tail) })
-		if ctx.Err() != nil || alreadyShown {
+		if ctx.Err() != nil || slices.ContainsFunc(shown, func(s string) bool { return show.Repeats(tail, s) }) {
 			continue
 		}
 		title := "Last output from " + show.FailingName(x.instance) + " before it first failed"

@@ -14,8 +14,8 @@ import (
 	"cube/command/show"
 )
 
-// troubleshoot prints hints after a failed run: how to add a client, any driver problems, how to revert, and the last
-// output of failing instances.
+// troubleshoot follows the outcome of a failed run with its causes: driver problems, and the last output of failing
+// instances. It ends with one next step.
 func (m *runMonitor) troubleshoot(ctx context.Context) {
 	var failing []*api.Allocation
 	var unstarted []*api.Allocation // These are failing too, but have no output.
@@ -39,39 +39,65 @@ func (m *runMonitor) troubleshoot(ctx context.Context) {
 	}
 	if noNodes {
 		m.explainNoNodes(ctx)
-	} else {
-		m.Print(indented(m.driverProblems(ctx)))
+		m.Print(keepsTrying)
+		return
 	}
+	m.Print(indented(m.driverProblems(ctx)))
 	m.Print(indented(m.usernsRemapLines(ctx, slices.Concat(failing, unstarted))))
 	if retrying {
-		m.Print("    Cube will keep trying to start the missing instances\n")
-	}
-	// If even one job was overtaken, running the file again or reverting would undo the newer run.
-	if !m.overtaken() {
-		m.suggestNewRun()
-		m.suggestRevert(ctx)
+		m.Print(keepsTrying)
 	}
 	shown := show.Tails(ctx, m.Session, m.cluster, failing)
 	m.printCrashes(ctx, shown)
+	if step := m.nextStep(ctx, failing); step != "" {
+		m.Print("\n" + step + "\n")
+	}
 }
 
-func (m *runMonitor) overtaken() bool {
-	for _, c := range m.jobs {
-		if c.overtaken() {
-			return true
-		}
-	}
-	return false
-}
+const keepsTrying = "    Cube will keep trying to start the missing instances\n"
 
-func (m *runMonitor) suggestNewRun() {
-	for _, job := range cli.SortedKeys(m.jobs) {
-		c := m.jobs[job]
-		unreleased := c.status != nil && len(c.status.Job.Unreleased) > 0
-		if unreleased && !c.deploying() {
-			m.Print("    The release step is still to be done. Once the cause is fixed, run the task file again\n")
+// nextStep returns what to do about a failed run. failing are the instances that have output.
+func (m *runMonitor) nextStep(ctx context.Context, failing []*api.Allocation) string {
+	const runAgain = "The release step is still to be done. Once the cause is fixed, run the task file again"
+	find := func(match func(*runCondition) bool) *runCondition {
+		for _, job := range cli.SortedKeys(m.jobs) {
+			if c := m.jobs[job]; c.status != nil && match(c) {
+				return c
+			}
 		}
+		return nil
 	}
+	// If even one job was overtaken, running the file again or reverting would undo the newer run.
+	if c := find((*runCondition).overtaken); c != nil {
+		return "To see who changed what: cube task history " + c.hintName
+	}
+	if c := find(func(c *runCondition) bool { return c.readiness().Needs == api.DeploymentResume }); c != nil {
+		return "To resume the deployment, run: cube deployment resume " + c.hintName
+	}
+	if find(func(c *runCondition) bool { return len(show.FailedReleases(c.status, c.version)) > 0 }) != nil {
+		return runAgain // The tasks that wait for it still have their old version.
+	}
+	if commands := m.revertCommands(ctx); len(commands) > 0 {
+		return "To roll back: " + strings.Join(commands, " && ")
+	}
+	if find(func(c *runCondition) bool { return len(c.status.Job.Unreleased) > 0 && !c.deploying() }) != nil {
+		return runAgain
+	}
+	if c := find(func(c *runCondition) bool { return c.status.Summary.Status == api.JobFailed }); c != nil {
+		return RerunHint(c.hintName)
+	}
+	if len(failing) > 0 {
+		command := "cube logs -alloc " + cli.Format{}.ID(failing[0].ID)
+		if part := failing[0].Part; part != "" {
+			command += " -part " + part
+		}
+		return "Fix the cause and run again. To see all output: " + command
+	}
+	waits := func(c *runCondition) bool { return c.check(m.Now()).state != met && !c.status.Job.Stopped }
+	if c := find(waits); c != nil {
+		return "To see what the job waits for: cube task explain " + c.hintName
+	}
+	return ""
 }
 
 // adviseOnSecret prints advice as soon as an instance fails with a new secret value. It tells the user when the
@@ -150,17 +176,18 @@ func (m *runMonitor) explainNoNodes(ctx context.Context) {
 	m.Print("        cube agent -client -join " + m.joinAddress(ctx) + "\n\n")
 }
 
-// suggestRevert names only one job of each namespace. Reverting it also reverts the others, so a second revert would
+// revertCommands names only one job of each namespace. Reverting it also reverts the others, so a second revert would
 // undo the first. After a change to a secret, it names every job, because those jobs are reverted one by one.
-func (m *runMonitor) suggestRevert(ctx context.Context) {
+func (m *runMonitor) revertCommands(ctx context.Context) (commands []string) {
 	suggested := map[string]bool{}
 	for _, job := range cli.SortedKeys(m.jobs) {
 		if suggested[api.NamespaceOf(job)] || !m.canRevert(ctx, m.jobs[job]) {
 			continue
 		}
-		m.Print("    To roll back: cube task revert " + m.HintName(job) + "\n")
+		commands = append(commands, "cube task revert "+m.HintName(job))
 		suggested[api.NamespaceOf(job)] = m.secret == ""
 	}
+	return commands
 }
 
 // canRevert reports whether an update failed and there is a stable version for 'cube task revert' to restore.

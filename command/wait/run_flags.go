@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"time"
 
 	"cube/api"
 	"cube/command/cli"
@@ -20,14 +21,15 @@ type RunFlags struct {
 	Check   cli.IndexFlag
 	Secret  string // the secret that is being rolled out, if any
 
-	ShowAddresses bool // print the jobs' URLs and names at the end
-	AwaitsBatch   bool // wait until batch jobs have ended, not only until they run
+	Began         time.Time // when the command began its work, if that was before the submission
+	ShowAddresses bool      // print the jobs' URLs and names at the end
+	AwaitsBatch   bool      // wait until batch jobs have ended, not only until they run
 }
 
 // Declare declares -detach, -verbose, -timeout and -check-index.
 func (o *RunFlags) Declare(f *flag.FlagSet) {
 	f.BoolVar(&o.Detach, "detach", false, "Print the evaluation IDs and return immediately.")
-	f.BoolVar(&o.Verbose, "verbose", false, "Show full IDs and exact times.")
+	f.BoolVar(&o.Verbose, "verbose", false, "Show every step and every instance, with full IDs and exact times.")
 	cli.TimeoutVar(f, &o.Timeout, ", or until a deployment has ended")
 	o.Check.Declare(f)
 }

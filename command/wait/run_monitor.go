@@ -3,9 +3,13 @@ package wait
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
+	"time"
 
 	"cube/api"
+	"cube/api/brief"
+	"cube/api/wording"
 	"cube/command/cli"
 	"cube/command/show"
 )
@@ -18,14 +22,19 @@ type runMonitor struct {
 	secret    string            // see RunFlags
 	advised   bool              // adviseOnSecret has printed its advice
 	crashes   []crash           // see noteCrashes
+	began     time.Time
 
 	notedSlowStart bool // noteSlowStart has printed its note
 	sawRollback    bool // see rereadOthers
 }
 
 func newRunMonitor(s *cli.Session, cluster api.Cluster, o *RunFlags) *runMonitor {
-	return &runMonitor{Monitor: NewMonitor(s, cluster, o.Timeout, o.Verbose), jobs: map[string]*runCondition{},
-		explained: map[string]string{}, secret: o.Secret}
+	m := &runMonitor{Monitor: NewMonitor(s, cluster, o.Timeout, o.Verbose), jobs: map[string]*runCondition{},
+		explained: map[string]string{}, secret: o.Secret, began: api.Earliest(o.Began, s.Now())}
+	if !o.Verbose {
+		m.showTasks()
+	}
+	return m
 }
 
 // add adds a job to wait for.
@@ -42,10 +51,91 @@ func (m *runMonitor) run(ctx context.Context) error {
 	for name, c := range m.jobs {
 		conditions[name] = c
 	}
-	detached := fmt.Sprintf("Detached. To check the job, run 'cube task status %s'",
-		m.HintName(cli.SortedKeys(m.jobs)[0]))
 	r := m.wait(ctx, conditions, func(job string) { m.onUpdate(ctx, job) })
-	return m.report(r, detached)
+	if r.detached {
+		names := cli.SortedKeys(m.jobs)
+		unfinished := slices.IndexFunc(names, func(job string) bool { return m.jobs[job].check(m.Now()).state != met })
+		name := m.HintName(names[max(unfinished, 0)])
+		return m.report(r, fmt.Sprintf("Detached. To check the job, run 'cube task status %s'", name))
+	}
+	if r.failed() && !m.verbose {
+		m.printInstances()
+	}
+	m.abridge(r.outcomes)
+	return m.report(r, "")
+}
+
+// maxInstanceLines is the number of instances that are listed after a failure.
+const maxInstanceLines = 10
+
+// printInstances replaces the tasks' lines with the state of each instance, so that the user sees what still runs.
+func (m *runMonitor) printInstances() {
+	m.screen.show(nil)
+	m.screen.finish()
+	var rows []row
+	for _, job := range cli.SortedKeys(m.jobs) {
+		status := m.jobs[job].status
+		if status == nil {
+			continue
+		}
+		for _, a := range status.Allocations {
+			failedNow := a.Phase == api.PhaseFailed && a.JobVersion == m.jobs[job].version && a.ReplacedBy == ""
+			if a.Phase.Terminal() && !failedNow {
+				continue
+			}
+			state := show.StateOf(a)
+			cells := []string{a.Name, cli.OrNone(a.NodeName), state, fmt.Sprint("version ", a.JobVersion)}
+			rows = append(rows, row{cells, phaseColor(state), state == "running"})
+		}
+	}
+	for _, line := range render(m.Style, rows, maxInstanceLines) {
+		m.Print(line + "\n")
+	}
+}
+
+// abridge removes the outcomes of the jobs that were left alone, and adds the time to the last of the others. If all
+// were left alone, one outcome says so.
+func (m *runMonitor) abridge(outcomes map[string]outcome) {
+	all := cli.SortedKeys(outcomes)
+	advice := outcomes[all[0]].advice
+	for _, job := range all {
+		if outcomes[job].state == met && m.jobs[job].leftAlone() && !m.verbose {
+			delete(outcomes, job)
+		}
+	}
+	if len(outcomes) == 0 {
+		outcomes[all[0]] = m.noChanges(all, advice)
+	}
+	for _, job := range slices.Backward(cli.SortedKeys(outcomes)) {
+		if o := outcomes[job]; o.advice == "" { // Nothing must follow a command.
+			o.summary += " (" + cli.Duration(m.Now().Sub(m.began)) + ")"
+			outcomes[job] = o
+			return
+		}
+	}
+}
+
+// noChanges is the outcome of a run that has left all its jobs alone. advice is that for the first.
+func (m *runMonitor) noChanges(jobs []string, advice string) outcome {
+	c := m.jobs[jobs[0]]
+	switch {
+	case len(jobs) > 1:
+		return metOutcome("no changes: jobs %s are up to date", brief.List(jobs, 5))
+	case c.status.Job.Launches():
+		return metOutcome("%s", c.noChanges()).withAdvice(advice)
+	}
+	r := c.status.Readiness
+	return metOutcome("%s, with %d of %d instances %s", c.noChanges(), r.Ready, r.Desired,
+		wording.InstanceGoal(c.status))
+}
+
+// noteUnchanged says that a job has no changes, unless that is all there is to say about it.
+func (m *runMonitor) noteUnchanged(c *runCondition) {
+	text := capitalize(c.noChanges())
+	if c.unchanged && !m.printed[text] && (m.verbose || !c.leftAlone()) {
+		m.printed[text] = true
+		m.screen.log(true, text)
+	}
 }
 
 // rereadOthers reads the other jobs again after a rollback, because it may have rolled them back too. Otherwise, the
@@ -71,11 +161,10 @@ func ForRun(ctx context.Context, s *cli.Session, cluster api.Cluster, o *RunFlag
 		m.jobs[j.Name].submitted = registered.Index
 		m.jobs[j.Name].awaitsBatch = o.AwaitsBatch
 		m.jobs[j.Name].scale = o.Scale
-		text := fmt.Sprintf("Submitted job %q version %d%s", j.Name, j.Version, evaluationNote(j.Evaluation, o.Verbose))
-		if !j.Changed {
-			text = fmt.Sprintf("No changes: job %q is at version %d", j.Name, j.Version)
+		if j.Changed {
+			m.screen.log(true,
+				fmt.Sprintf("Submitted job %q version %d%s", j.Name, j.Version, evaluationNote(j.Evaluation, o.Verbose)))
 		}
-		m.screen.log(true, text)
 	}
 	if len(m.jobs) == 0 {
 		m.screen.log(true, "Nothing to run: the file defines no tasks")
@@ -111,6 +200,7 @@ func (m *runMonitor) onUpdate(ctx context.Context, job string) {
 	if superseded && !m.sawRollback {
 		m.rereadOthers(ctx)
 	}
+	m.noteUnchanged(c)
 	m.adviseOnSecret(c)
 	m.noteSlowStart(c)
 	m.noteReleases(c)
@@ -127,7 +217,11 @@ func (m *runMonitor) onUpdate(ctx context.Context, job string) {
 	if e.Status != api.EvalBlocked {
 		return
 	}
-	lines := show.Explanations(e.Explanations)
+	explanations := e.Explanations
+	if !m.verbose {
+		explanations = slices.DeleteFunc(slices.Clone(explanations), c.isRoutine)
+	}
+	lines := show.Explanations(explanations)
 	text := strings.Join(lines, "\n")
 	if text == "" || m.explained[job] == text {
 		return

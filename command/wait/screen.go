@@ -27,6 +27,14 @@ type instanceLine struct {
 	restarts       int
 	failedStart    bool // the instance has tried to start, but has never run
 	done           bool // true once the instance has reached its target state
+
+	// The rest is only set for a run, whose instances are summed up by task.
+	task      string
+	ready     bool   // it is done, and also healthy or complete
+	untouched bool   // the change has not reached it, or never will
+	surplus   bool   // the job no longer needs it
+	awaits    string // says which task or release step must come first
+	trouble   string // "restarting", "unhealthy", "failed" or "lost"; empty while all goes well
 }
 
 func (l *instanceLine) shortID(verbose bool) string { return cli.Format{Verbose: verbose}.ID(l.id) }
@@ -37,6 +45,19 @@ func (l *instanceLine) status() string {
 		return fmt.Sprintf("%s (restart %d)", l.phase, l.restarts)
 	}
 	return l.phase
+}
+
+// text formats the instance for a log.
+func (l *instanceLine) text(verbose bool) string {
+	text := l.name
+	if l.id != "" {
+		text += fmt.Sprintf(" %s on %s", l.shortID(verbose), cli.OrNone(l.node))
+	}
+	text += ": " + l.status()
+	if l.note != "" {
+		text += ": " + l.note
+	}
+	return text
 }
 
 // sameState reports whether both lines show the same instance in the same state. Their notes may differ.

@@ -2,7 +2,7 @@ package wait
 
 import (
 	"fmt"
-	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,127 +11,128 @@ import (
 	"cube/command/cli"
 )
 
-// terminalScreen redraws the list of instances in place, below the permanent lines.
+// terminalScreen redraws a list of instances or tasks in place, below the permanent lines.
 type terminalScreen struct {
-	out     io.Writer
-	now     func() time.Time
-	size    func() (columns, rows int, ok bool)
-	style   cli.Style
+	*cli.Session
 	verbose bool
 	started time.Time
-	drawn   int // drawn is the number of lines in the last frame. The cursor sits just below the frame.
-	lines   []instanceLine
+	changed changedTasks // nil if each instance has a line of its own
+
+	live  *cli.Live // nil unless a frame is showing
+	frame []string  // the latest one, without the clock
 }
 
-// frameInterval is how often the frame is redrawn to keep elapsed times current.
+// frameInterval is how often the frame is redrawn to keep the elapsed time current.
 const frameInterval = time.Second
 
 func (t *terminalScreen) refreshEvery() time.Duration { return frameInterval }
 
-func (t *terminalScreen) finish() { t.drawn, t.lines = 0, nil }
+func (t *terminalScreen) finish() {
+	if t.live == nil {
+		return
+	}
+	t.live.Stop()
+	t.live = nil
+	for _, line := range t.frame {
+		t.Print(line + "\n")
+	}
+}
 
 func (t *terminalScreen) log(heading bool, text string) {
-	line := cli.Stamped(heading, cli.ClockText(t.now(), t.verbose), text)
+	line := cli.Stamped(heading, cli.ClockText(t.Now(), t.verbose), text)
 	if heading {
-		line = t.style.Heading(line)
+		line = t.Style.Heading(line)
 	}
-	t.draw(line+"\n", t.lines)
+	t.Print(line + "\n")
 }
 
 func (t *terminalScreen) show(lines []instanceLine) {
-	t.lines = lines
-	t.draw("", lines)
+	rows := instanceRows(lines, t.verbose)
+	if t.changed != nil {
+		rows = taskRows(t.changed.sumUp(lines))
+	}
+	_, height, _ := t.Size()
+	t.frame = render(t.Style, rows, max(1, height-4))
+	if t.live == nil && len(rows) == 0 {
+		return
+	}
+	if t.live == nil {
+		t.live = t.StartLive()
+	}
+	clock := "    " + cli.Duration(t.Now().Sub(t.started)) + ", Ctrl-C detaches"
+	t.live.Show(append(slices.Clip(t.frame), t.Style.Paint(cli.Faint, clock))...)
 }
 
-// draw erases the last frame, prints the permanent lines, and draws the frame again. It writes everything at once to
-// avoid flicker.
-func (t *terminalScreen) draw(permanent string, lines []instanceLine) {
-	var b strings.Builder
-	if t.drawn > 0 {
-		fmt.Fprintf(&b, "\x1b[%dA", t.drawn)
-	}
-	b.WriteString("\r\x1b[J" + permanent)
-	columns, rows, ok := t.size()
-	if !ok {
-		columns, rows = 80, 24
-	}
-	frame := t.frame(lines, columns, rows)
-	for _, line := range frame {
-		// Leave the last column empty, because some terminals wrap as soon as it is filled.
-		b.WriteString(ansi.Truncate(line, columns-1, "…") + "\n")
-	}
-	t.drawn = len(frame)
-	// Ignore write errors, since there is nothing we can do if the terminal is gone.
-	_, _ = io.WriteString(t.out, b.String())
+// row is a line of a frame. Its last two cells are the status and the note.
+type row struct {
+	cells []string
+	color string // of the status
+	done  bool
 }
 
-// frame renders the instance list and a summary line. If the list doesn't fit the terminal, unfinished instances take
-// priority.
-func (t *terminalScreen) frame(lines []instanceLine, columns, rows int) []string {
-	if len(lines) == 0 {
-		return nil
-	}
-	done := 0
-	for _, l := range lines {
-		if l.done {
-			done++
-		}
-	}
-	selected, available := lines, max(1, rows-4)
-	if len(lines) > available {
-		selected = make([]instanceLine, 0, available)
-		for _, wantDone := range []bool{false, true} {
-			for _, l := range lines {
-				if l.done == wantDone && len(selected) < available {
-					selected = append(selected, l)
-				}
-			}
-		}
-	}
-	frame := t.align(selected)
-	count := fmt.Sprintf("    %d of %s done, %s", done, cli.CountOf(len(lines), "instance"),
-		cli.Duration(t.now().Sub(t.started)))
-	if more := len(lines) - len(selected); more > 0 {
-		count += fmt.Sprintf("; %d not shown", more)
-	}
-	return append(frame, t.style.Paint(cli.Faint, count))
-}
-
-func (t *terminalScreen) align(lines []instanceLine) []string {
-	const statusColumn = 3
-	cells := make([][]string, len(lines))
-	widths := make([]int, 4) // The last column, the note, is not padded.
+func instanceRows(lines []instanceLine, verbose bool) []row {
+	rows := make([]row, len(lines))
 	for i, l := range lines {
-		cells[i] = []string{cli.Printable(l.name), l.shortID(t.verbose), cli.Printable(cli.OrNone(l.node)), l.status(),
-			cli.Printable(l.note)}
-		for c := range widths {
-			widths[c] = max(widths[c], ansi.StringWidth(cells[i][c]))
-		}
+		rows[i] = row{[]string{l.name, l.shortID(verbose), cli.OrNone(l.node), l.status(), l.note}, phaseColor(l.phase),
+			l.done}
 	}
-	out := make([]string, len(lines))
-	for i, row := range cells {
-		line := "    "
-		for c, cell := range row {
-			pad := ""
-			if c < len(widths) {
-				pad = strings.Repeat(" ", widths[c]-ansi.StringWidth(cell)+2)
-			}
-			if c == statusColumn {
-				cell = t.style.Paint(phaseColor(lines[i].phase), cell)
-			}
-			line += cell + pad
-		}
-		out[i] = strings.TrimRight(line, " ")
+	return rows
+}
+
+func taskRows(tasks []taskLine) []row {
+	rows := make([]row, len(tasks))
+	for i, t := range tasks {
+		rows[i] = row{[]string{t.name, t.status(), t.note}, phaseColor(t.state), t.done()}
 	}
-	return out
+	return rows
 }
 
 func phaseColor(phase string) string {
 	switch phase {
 	case "running", "complete":
 		return cli.Green
-	case "failed", "lost":
+	case "failed", "lost", "unhealthy", "restarting":
 		return cli.Red
 	}
 	return cli.Yellow
+}
+
+// render aligns the rows. If there are more than limit, unfinished ones take priority, and a line counts the rest.
+func render(style cli.Style, rows []row, limit int) []string {
+	if len(rows) <= limit {
+		return align(style, rows)
+	}
+	var unfinished, done []row
+	for _, r := range rows {
+		if r.done {
+			done = append(done, r)
+		} else {
+			unfinished = append(unfinished, r)
+		}
+	}
+	rest := fmt.Sprintf("    %d of %d done; %d not shown", len(done), len(rows), len(rows)-limit)
+	return append(align(style, append(unfinished, done...)[:limit]), style.Paint(cli.Faint, rest))
+}
+
+func align(style cli.Style, rows []row) []string {
+	widths := map[int]int{}
+	for _, r := range rows {
+		for c, cell := range r.cells {
+			widths[c] = max(widths[c], ansi.StringWidth(cli.Printable(cell)))
+		}
+	}
+	out := make([]string, len(rows))
+	for i, r := range rows {
+		line := "    "
+		for c, cell := range r.cells {
+			cell = cli.Printable(cell)
+			pad := strings.Repeat(" ", widths[c]-ansi.StringWidth(cell)+2)
+			if c == len(r.cells)-2 {
+				cell = style.Paint(r.color, cell)
+			}
+			line += cell + pad
+		}
+		out[i] = strings.TrimRight(line, " ")
+	}
+	return out
 }

@@ -47,7 +47,7 @@ func (p pinner) artifactDigest(job, task string, a *api.Artifact) string {
 func (p pinner) checkArtifact(namespace api.Root, a *api.Artifact) error {
 	image := p.snapshot.Image(fsm.ImageKey{Namespace: namespace, Digest: a.Digest})
 	switch {
-	case a.Digest == "" && p.purpose != ForSimulate:
+	case a.Digest == "" && !p.purpose.allowsUnbuilt():
 		return fmt.Errorf("%.80q is a local path: run 'cube task run' on the computer that has it, or use a URL with sha256", a.Source)
 	case image == nil && p.purpose == ForSubmit:
 		return fmt.Errorf("%.80q has not been uploaded to namespace %s: run 'cube task run' on the computer that has it", a.Source, namespace)

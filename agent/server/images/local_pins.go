@@ -56,7 +56,7 @@ func (u *tagUse) asksNode(pull api.PullPolicy, p Purpose) bool {
 	if pull != api.PullNone {
 		return true
 	}
-	if p != ForSubmit || u.localPin() != "" {
+	if !p.resolvesNewTags() || u.localPin() != "" {
 		return false
 	}
 	return u.digest() == "" || u.task.Pull == api.PullNever

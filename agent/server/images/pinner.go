@@ -17,7 +17,14 @@ const (
 	ForSubmit   Purpose = iota
 	ForPlan             // built images don't have to be in the store yet
 	ForSimulate         // build blocks don't have to be built at all
+	BeforeBuild         // like ForSimulate, but the builds are about to run, and registries are asked about new tags
 )
+
+// allowsUnbuilt reports whether images, artifacts and seeds from the user's computer may be missing.
+func (p Purpose) allowsUnbuilt() bool { return p == ForSimulate || p == BeforeBuild }
+
+// resolvesNewTags reports whether a tag that is new to its job is looked up even with api.PullNone.
+func (p Purpose) resolvesNewTags() bool { return p == ForSubmit || p == BeforeBuild }
 
 // Pin replaces the names of j's cluster images and the results of its build blocks with digests.
 func Pin(snapshot *fsm.Snapshot, j *api.Job, built []api.BuiltImage, p Purpose) error {
@@ -69,6 +76,8 @@ func (p pinner) pinField(j *api.Job, t *api.Task, field *api.ImageField) (archit
 		ref.Tag = ""
 		ref.Digest, architecture = p.resultOf(j, j.Builds()[i])
 		switch {
+		case p.purpose == BeforeBuild: // What is wrong with the current image may be what the build fixes.
+			return "", nil
 		case ref.Digest == "" && p.purpose == ForSimulate:
 			return "", nil
 		case ref.Digest == "":

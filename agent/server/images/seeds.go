@@ -43,7 +43,7 @@ func (p pinner) pinnedSeed(j *api.Job, r *api.VolumeRequest) (*api.Seed, error) 
 		s = api.Seed{Source: r.Seed.Source, File: p.built[i].File, Digest: p.built[i].Digest, Use: p.built[i].Use}
 	}
 	switch {
-	case s.Source != r.Seed.Source && p.purpose == ForSimulate:
+	case s.Source != r.Seed.Source && p.purpose.allowsUnbuilt():
 		return r.Seed, nil
 	case s.Source != r.Seed.Source:
 		return nil, fmt.Errorf("%.80q is a local path: run 'cube task run' on the computer that has it", r.Seed.Source)

@@ -175,7 +175,7 @@ func (u *tagUse) query() model.TagQuery {
 // requests, and the web editor asks for a plan whenever its user pauses.
 func (u *tagUse) asksRegistry(pull api.PullPolicy, p Purpose) bool {
 	if u.newToRegistry() || u.losesNodeImage() {
-		return pull != api.PullNone || p == ForSubmit
+		return pull != api.PullNone || p.resolvesNewTags()
 	}
 	if pull == api.PullDefault {
 		return u.task.Pull != api.PullMissing

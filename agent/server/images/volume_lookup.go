@@ -96,7 +96,7 @@ func (r imageReader) read(ctx context.Context, built []api.BuiltImage) (*api.Ima
 		return r.assumedFacts(), nil
 	case r.job.NoHost && !api.IsPinned(r.image): // A node's image of that name may belong to somebody else.
 		return r.assumedFacts(), nil
-	case r.purpose == ForSimulate:
+	case r.purpose.allowsUnbuilt():
 		return r.assumedFacts(), nil
 	}
 	if err := r.service.lookups.Wait(ctx, r.job.RootNamespace(), share.Soft(maxLookups)); err != nil {

@@ -19,7 +19,7 @@ type admission struct {
 	jobs []*api.Job
 	// sub is where the jobs come from. It is nil for a revert, whose tasks belong to the state and must not change.
 	sub *api.Submission
-	// purpose is images.ForSubmit unless this is a dry run, in which missing consent is only a warning.
+	// purpose is images.ForSubmit unless this is a dry run. In most, missing consent is only a warning.
 	purpose images.Purpose
 	// The user's consent; see api.Submission.
 	acceptPublic, acceptHostAccess []string
@@ -139,7 +139,7 @@ func (s *Service) checkConsent(ctx context.Context, a *admission) error {
 	snapshot := s.replica.Snapshot()
 	public := checkPublicDatabases(snapshot, a.jobs, a.acceptPublic)
 	host := s.access.CheckHostConsent(ctx, a.jobs, a.acceptHostAccess)
-	if a.purpose == images.ForSubmit {
+	if a.purpose == images.ForSubmit || a.purpose == images.BeforeBuild {
 		return cmp.Or(public, host)
 	}
 	if public != nil {
@@ -163,7 +163,8 @@ func (s *Service) resolveImages(ctx context.Context, a *admission) (err error) {
 		return nil
 	}
 	pull := a.sub.Pull
-	if a.purpose == images.ForSimulate {
+	movesTagsLater := a.purpose == images.BeforeBuild && pull == api.PullDefault // Registries limit requests.
+	if a.purpose == images.ForSimulate || movesTagsLater {
 		pull = api.PullNone
 	}
 	a.pins, err = s.images.PinTags(ctx, a.jobs, pull, a.purpose)
@@ -181,7 +182,7 @@ func (s *Service) checkNodes(ctx context.Context, a *admission) error {
 	if a.purpose == images.ForSimulate {
 		return nil
 	}
-	if a.sub != nil { // A revert must stay possible.
+	if a.sub != nil && a.purpose != images.BeforeBuild { // A revert must stay possible, and seeds aren't packed yet.
 		warnings, err := s.volumes.CheckSQLiteFiles(ctx, a.jobs)
 		if err != nil {
 			return err

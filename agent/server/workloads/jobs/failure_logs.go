@@ -8,8 +8,8 @@ import (
 	"cube/internal/model"
 )
 
-// maxFailureLines is enough for a stack trace.
-const maxFailureLines = 100
+// maxFailureLines is enough for an error with a long stack trace.
+const maxFailureLines = 500
 
 // authorizeLogs returns the part of a request that the caller may read. Without CapLogs, that is the last output of the
 // caller's own failure.

@@ -23,6 +23,9 @@ func (s *Service) PlanJobs(ctx context.Context, sub api.Submission) (*api.Foreca
 	if _, err := s.replica.CurrentLeadership(); err != nil {
 		return nil, err
 	}
+	if sub.BeforeBuild {
+		return s.planBeforeBuild(ctx, sub)
+	}
 	a := &admission{sub: &sub, purpose: images.ForPlan}
 	if err := s.admitSubmission(ctx, a); err != nil {
 		return nil, err
@@ -108,6 +111,31 @@ func tasksInteract(current, next *api.Job) bool {
 	return current.Together || slices.ContainsFunc(slices.Concat(current.Tasks, next.Tasks), func(t *api.Task) bool {
 		return len(t.Ports)+len(t.Volumes)+len(t.DependsOn) > 0 || t.Release != nil
 	})
+}
+
+func (s *Service) planBeforeBuild(ctx context.Context, sub api.Submission) (*api.Forecast, error) {
+	a := &admission{sub: &sub, purpose: images.BeforeBuild}
+	if err := s.admitSubmission(ctx, a); err != nil {
+		return nil, err
+	}
+	f := &api.Forecast{Jobs: make([]api.JobForecast, len(a.jobs)), Warnings: a.pins.Warnings}
+	s.volumes.WarnAboutLosses(ctx, f, &fsm.RegisterJobs{Jobs: a.jobs, Set: setOf(ctx, sub)})
+	for i, j := range a.jobs {
+		f.Jobs[i].Name = j.Name
+		f.Jobs[i].Diff = &api.Diff{}
+		f.Jobs[i].Losses = slices.DeleteFunc(f.Jobs[i].Losses, mayDependOnBuild)
+	}
+	return f, nil
+}
+
+// mayDependOnBuild reports whether an image, an artifact or a seed may still avert a loss.
+func mayDependOnBuild(l api.Loss) bool {
+	switch l.Kind {
+	case api.LossUnmounted, api.LossRemounted, api.LossRetyped, api.LossScaledDown, api.LossSplit, api.LossBackups,
+		api.LossContinuous, api.LossRenamed, api.LossTakenOver:
+		return false
+	}
+	return true
 }
 
 func (s *Service) planSeeds(ctx context.Context, sub api.Submission) (*api.Forecast, error) {

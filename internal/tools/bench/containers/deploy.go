@@ -48,8 +48,8 @@ const (
 		}
 	END`
 
-	// runScript puts the time in nanoseconds before each line of the output.
-	runScript = `cd app; bash -o pipefail -c '"$PROGRAM" run 2>&1 |
+	// runScript puts the time in nanoseconds before each line of the output, which is verbose to name every step.
+	runScript = `cd app; bash -o pipefail -c '"$PROGRAM" run -verbose 2>&1 |
 		while read -r line; do echo "${EPOCHREALTIME/./}000 $line"; done'`
 
 	// creationsScript prints when the engines created instances, which they do as soon as they have the image.

@@ -1,0 +1,117 @@
+package show
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"cube/api/logmerge"
+	"cube/command/cli"
+)
+
+var (
+	// errorLine matches the ways in which programs commonly announce an error. A guess will do, because it only
+	// chooses which lines to show.
+	errorLine = regexp.MustCompile(`(?i)error\b|exception\b|\b(err|fatal|panic(ked)?|crit(ical)?|emerg|` +
+		`abort(ed|ing)?|fail(ed|ure)?|cannot|can't|could not|unable to|denied|refused|not found|no such|` +
+		`does not exist|invalid|missing|required|caused by)\b`)
+	// stackFrame matches a line of a stack trace of JavaScript, Java, .NET, Python, Ruby, PHP, Go or Rust.
+	stackFrame = regexp.MustCompile(`^\s+(at |from |File "|\.\.\. \d+ |\d+: |/\S+:\d+)|^#\d+ |^\S+:\d+:in |` +
+		`^(goroutine \d+|created by )|^[\w./*()\[\]-]+\(.*\)$`)
+	digits = regexp.MustCompile(`\d+`)
+)
+
+// excerpt returns the indexes of at most limit different lines of a program's last output, in order. Runtimes put
+// their error before or after a stack trace of any length, and wrappers such as npm then add errors of their own. So it
+// takes the lines that look like an error from both ends, and fills up with the last lines.
+func excerpt(lines []string, limit int) (chosen []int) {
+	seen := map[string]bool{"": true} // A program that is restarted says the same again.
+	add := func(i int) {
+		if text := strings.TrimSpace(lines[i]); len(chosen) < limit && !seen[text] {
+			seen[text] = true
+			chosen = append(chosen, i)
+		}
+	}
+	causes := likelyCauses(lines)
+	for n := 0; n < len(causes) && len(chosen) < limit-limit/3; n++ {
+		add(causes[len(causes)-1-n])
+		add(causes[n])
+	}
+	for _, i := range causes { // The first frame of a stack trace says where it happened.
+		if i+1 < len(lines) && stackFrame.MatchString(lines[i+1]) && len(chosen) < limit-1 {
+			add(i + 1)
+		}
+	}
+	for i, line := range slices.Backward(lines) {
+		detail := isIndented(line) || stackFrame.MatchString(line)
+		if len(lines) <= limit || !detail || i == len(lines)-1 {
+			add(i)
+		}
+	}
+	slices.Sort(chosen)
+	return chosen
+}
+
+func isIndented(line string) bool {
+	return strings.HasPrefix(line, " ") || strings.HasPrefix(line, "\t")
+}
+
+// Repeats reports whether an excerpt has no error that another one lacks, or no line at all if it has no error.
+func Repeats(excerpt, other string) bool {
+	lines := strings.Split(excerpt, "\n")
+	if slices.ContainsFunc(lines, errorLine.MatchString) {
+		lines = slices.DeleteFunc(lines, func(line string) bool { return !errorLine.MatchString(line) })
+	}
+	other = shapeOf(other)
+	return !slices.ContainsFunc(lines, func(line string) bool { return !strings.Contains(other, shapeOf(line)) })
+}
+
+// shapeOf hides the differences between the times and process IDs of two attempts.
+func shapeOf(text string) string { return digits.ReplaceAllString(text, "0") }
+
+// likelyCauses returns the indexes of the lines that look like an error or introduce a stack trace. Of lines that only
+// differ in their numbers, such as those of several attempts, it returns the last.
+func likelyCauses(lines []string) (causes []int) {
+	seen := map[string]bool{}
+	for i, line := range slices.Backward(lines) {
+		if stackFrame.MatchString(line) || strings.TrimSpace(line) == "" {
+			continue
+		}
+		introducesTrace := !isIndented(line) && i+1 < len(lines) && stackFrame.MatchString(lines[i+1])
+		shape := shapeOf(line)
+		if (introducesTrace || errorLine.MatchString(line)) && !seen[shape] {
+			seen[shape] = true
+			causes = append(causes, i)
+		}
+	}
+	slices.Reverse(causes)
+	return causes
+}
+
+// excerptText indents and escapes an excerpt of log lines, and marks its gaps. If there are no lines, it says why.
+func excerptText(lines []string, limit int, missing string) string {
+	switch {
+	case len(lines) == 0 && missing != "":
+		return "    (not available: " + cli.Printable(missing) + ")\n"
+	case len(lines) == 0:
+		return "    (no output)\n"
+	}
+	plain := make([]string, len(lines))
+	for i, line := range lines {
+		plain[i] = string(logmerge.StripColors([]byte(line)))
+	}
+	var b strings.Builder
+	chosen := excerpt(plain, limit)
+	for n, i := range chosen {
+		b.WriteString("    " + cli.Printable(strings.ReplaceAll(plain[i], "\t", logmerge.TabSpaces)) + "\n")
+		next := len(lines)
+		if n+1 < len(chosen) {
+			next = chosen[n+1]
+		}
+		if gap := plain[i+1 : next]; strings.TrimSpace(strings.Join(gap, "")) != "" {
+			fmt.Fprintf(&b, "    ... %s\n", cli.CountOf(len(gap), "more line"))
+		}
+	}
+	return b.String()
+}

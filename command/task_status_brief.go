@@ -1,0 +1,63 @@
+package command
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"cube/api"
+	"cube/command/cli"
+	"cube/command/show"
+)
+
+// printBriefJob prints what 'cube status JOB' shows without -verbose. It is meant to fit on a screen.
+func printBriefJob(s *cli.Session, f cli.Format, status *api.JobStatus, used show.Usage, problems []api.Problem) {
+	j := status.Job
+	var b cli.Block
+	b.Add("Name", "%s", j.Name)
+	b.Add("Status", "%s", status.Summary.Status)
+	if !j.Launches() {
+		addProgress(&b, status)
+	}
+	b.Add("Version", "%d, submitted %s", j.Version, f.Ago(j.SubmittedAt))
+	b.AddIf("Commit", commitText(j))
+	addOrigin(&b, j)
+	addAPIRoles(&b, j)
+	if j.Launches() {
+		show.ChildJobs(s, f, &b, status)
+		return
+	}
+	lines := len(b.Keys)
+	show.AddPublicAddresses(&b, status)
+	if len(b.Keys) == lines {
+		show.AddInternalAddresses(&b, status)
+	}
+	show.AddHostAccess(&b, j)
+	addUnfinished(&b, status)
+	for _, t := range status.Autoscaling {
+		b.Add("Autoscaling", "%s: %s", t.Task, t.Policy)
+	}
+	s.Print(b.Render(s.Style))
+
+	used.Job = j
+	show.BriefInstances(s, f, status, used)
+	for _, line := range notPlacedLines(f, status) {
+		_, cause, _ := strings.Cut(line, "not placed: ")
+		named := func(p api.Problem) bool { return cause != "" && strings.EqualFold(p.Reason, cause+".") }
+		if !slices.ContainsFunc(problems, named) {
+			s.Print(line + "\n")
+		}
+	}
+}
+
+// addUnfinished adds the deployment unless it has succeeded, and the release steps that have yet to end.
+func addUnfinished(b *cli.Block, status *api.JobStatus) {
+	if d := status.Deployment; d != nil && d.Status != api.DeploymentSuccessful {
+		b.Add("Deployment", "%s", strings.TrimSuffix(string(d.Status)+": "+d.Reason, ": "))
+	}
+	for _, r := range status.Releases {
+		if r.Version == status.Job.Version && r.Status != api.OneOffComplete && r.Status != api.OneOffFailed {
+			b.Add("Release step", "%s: %s", r.Task, cmp.Or(show.UnplacedRelease(&r), string(r.Status)))
+		}
+	}
+}
