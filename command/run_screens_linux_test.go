@@ -69,6 +69,27 @@ func TestRunScreens(t *testing.T) {
 	}
 }
 
+func TestStatusFitsOnAScreen(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		u.c.Clients[0].RestartWith(func(cfg *client.Config) { cfg.EdgeProcess = publicEdge{} })
+		u.idles(time.Minute)
+		home := seedDir{u, t.TempDir()}
+		for _, version := range []string{"1", "2"} {
+			home.write("cube.hcl", shop(version))
+			home.sh("git init -q; " + commitAll + "'Sell teapot " + version + "'")
+			u.types(0, "run", home.dir)
+		}
+		u.columns, u.rows = 80, 24
+		u.types(0, "status")
+		u.shows("http://shop.example.com")
+		u.types(0, "status", "shop")
+		u.shows("http://shop.example.com", "Sell teapot 2", "shop/worker[0]")
+		if lines := u.screen(); len(lines) > 15 {
+			t.Errorf("the status has %d lines:\n%s", len(lines), strings.Join(lines, "\n"))
+		}
+	})
+}
+
 func TestRunRefusesBeforeItBuilds(t *testing.T) {
 	withCluster(t, 1, func(u user) {
 		const volume = `volume "data" { destination = "/data" }`

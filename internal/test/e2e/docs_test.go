@@ -387,6 +387,7 @@ func normalize(s string) string {
 		{`\(\d+ bytes\)`, "(BYTES)"},
 		{`\b(in|for) \d+(ms|s|m)\b`, "$1 AGE"},
 		{`\b\d+s left\b`, "AGE left"},
+		{`\((\d+m)?\d+[ms]\)`, "(TOOK)"},
 		{`\bn[12](, n[12])?\b`, "NODE"}, // one of two interchangeable nodes
 		{`\[(\d+(\.\.|,))+\d+\]`, "[SLOTS]"},
 		{`\[\d\](.* node NODE is draining)`, "[SLOT]$1"}, // one of several interchangeable instances
