@@ -92,9 +92,12 @@ type announcer struct {
 	webhook     Webhook
 	causes      map[string]explanation // by the ID of a consequence
 	absences    map[string]time.Time   // by ID: since when a flapping problem has been away
-	worsened    map[string]time.Time   // by ID: since when a job's problem has been worse than its last message says
+	worsened    map[string]period      // by ID: when a job's problem has been worse than its last message says
 	burstFullAt map[string]time.Time   // by source: when it may send a full burst again
 }
+
+// period includes both of its ends.
+type period struct{ first, last time.Time }
 
 // explanation is the cause that a problem last had.
 type explanation struct {
@@ -105,7 +108,7 @@ type explanation struct {
 
 func newAnnouncer(w Webhook) *announcer {
 	return &announcer{webhook: w, causes: map[string]explanation{}, absences: map[string]time.Time{},
-		worsened: map[string]time.Time{}, burstFullAt: map[string]time.Time{}}
+		worsened: map[string]period{}, burstFullAt: map[string]time.Time{}}
 }
 
 // permissions returns those of the webhook's readers.
@@ -155,52 +158,53 @@ func (a *announcer) next(s *fsm.Snapshot, list []api.Problem, lasts func(id stri
 // no message.
 func (a *announcer) opened(s *fsm.Snapshot, change *fsm.RecordProblems, list []api.Problem,
 	now time.Time) (opened []news) {
-	isOpen := func(id string) bool {
+	isOpenError := func(id string) bool {
 		r := s.ProblemRecord(a.webhook.Name, id)
-		return r != nil && !r.Ended
+		return r != nil && !r.Ended && r.Severity == api.SeverityError
 	}
-	worsened := map[string]time.Time{}
+	// A short pause doesn't begin the delay again, or a site that keeps going down would never be reported.
+	maps.DeleteFunc(a.worsened, func(_ string, w period) bool { return now.Sub(w.last) > causeDelay })
 	for _, p := range list {
 		if !a.webhook.concerns(p) || !isDue(&p, now) {
 			continue
 		}
 		old := s.ProblemRecord(a.webhook.Name, p.ID)
-		r, isNews := recordAfter(old, &p, isOpen, now)
+		r, isNews := recordAfter(old, &p, isOpenError, now)
 		if !isNews {
 			if len(r.Told) != len(old.Told) && len(change.Put) < maxListed {
 				change.Put = append(change.Put, r)
 			}
 			continue
 		}
-		if p.Object == api.ProblemJob && isOpen(p.ID) {
-			since := cmp.Or(a.worsened[p.ID], now)
-			worsened[p.ID] = since
-			if now.Sub(since) < causeDelay || a.hasNewCause(&p, since, list) {
+		if p.Object == api.ProblemJob && old != nil && !old.Ended {
+			since := cmp.Or(a.worsened[p.ID].first, now)
+			a.worsened[p.ID] = period{since, now}
+			if lasted := now.Sub(since); lasted < causeDelay || (lasted < aftermath && a.hasNewCause(&p, since, list)) {
 				continue
 			}
 		}
 		opened = append(opened, news{p, r})
 	}
-	a.worsened = worsened
 	return opened
 }
 
 // hasNewCause reports whether a job's problem became worse along with a newer problem, which has a message of its own.
 // Sending the old one again would point at the wrong cause. A machine counts even if Cube knows of no link to the job,
-// because most apps don't declare what they depend on.
+// because most apps don't declare what they depend on. As that is a guess, it only holds a message back for a while.
+// If Cube knows the link, the sites are listed under the cause, and the old problem is no worse.
 func (a *announcer) hasNewCause(p *api.Problem, worsened time.Time, list []api.Problem) bool {
 	return slices.ContainsFunc(list, func(other api.Problem) bool {
 		isNew := other.Since.After(p.Since) && worsened.Sub(other.Since) <= causeWindow
-		if !isNew || !a.webhook.concerns(other) {
+		if !isNew || other.Planned || !a.webhook.concerns(other) {
 			return false
 		}
 		switch other.Kind {
 		case api.KindNodeDisconnected: // It is about to be down, or to come back.
 			return true
 		case api.KindNodeDown, api.KindNodeUnhealthy, api.KindDiskFull:
-			return other.Severity == api.SeverityError && !other.Planned
+			return other.Severity == api.SeverityError
 		}
-		return other.Job == p.Job && other.Severity == api.SeverityError && !other.Planned
+		return other.Job == p.Job && other.Severity == api.SeverityError
 	})
 }
 
@@ -236,8 +240,10 @@ func factsOf(p *api.Problem) (urgent, consequences []string) {
 	const maxConsequences = 100 // limits the size of a record
 	if p.Severity == api.SeverityError {
 		urgent = append(slices.Clone(p.Sites), "severity error")
-		// These kinds are the last stage of their problem. A change from crashing to unhealthy, say, is no worse.
-		if p.Kind == api.KindNodeDown || p.Kind == api.KindDiskFull || p.Kind == api.KindBackupOverdue {
+		for _, site := range p.Sites[:min(p.SitesDown, len(p.Sites))] {
+			urgent = append(urgent, "down "+site)
+		}
+		if p.Object != api.ProblemJob { // For a job, a change from crashing to unhealthy, say, is no worse.
 			urgent = append(urgent, "kind "+p.Kind)
 		}
 	}
@@ -257,8 +263,8 @@ func setOf(lists ...[]string) []string {
 }
 
 // recordAfter returns an open problem's next record, and whether it is new or has become worse. old may be nil.
-// isOpen reports whether a problem has had a message of its own.
-func recordAfter(old *model.ProblemRecord, p *api.Problem, isOpen func(id string) bool,
+// isOpenError reports whether a problem has been announced as an error of its own.
+func recordAfter(old *model.ProblemRecord, p *api.Problem, isOpenError func(id string) bool,
 	now time.Time) (r model.ProblemRecord, isNews bool) {
 	urgent, consequences := factsOf(p)
 	r = model.RecordOf(p)
@@ -274,7 +280,7 @@ func recordAfter(old *model.ProblemRecord, p *api.Problem, isOpen func(id string
 		return r, true
 	}
 	isNew := func(fact string) bool { return !slices.Contains(old.Told, fact) }
-	isUnheard := func(id string) bool { return isNew(id) && !isOpen(id) }
+	isUnheard := func(id string) bool { return isNew(id) && !isOpenError(id) }
 	isLate := now.Sub(old.ToldAt) >= aftermath
 	told := setOf(r.Told, old.Told)
 	if p.Kind == api.KindNodeDown && now.Sub(old.ToldAt) >= calmTime {

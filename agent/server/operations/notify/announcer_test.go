@@ -26,6 +26,12 @@ func TestProblemIsOnlySentAgainIfItGotWorse(t *testing.T) {
 	}
 	oom, oomWithSite := old(api.KindOutOfMemory, api.SeverityError), old(api.KindOutOfMemory, api.SeverityError, "a")
 	longDown := machine(api.KindNodeDown, start.Add(time.Minute))
+	oomWithSiteDown := oomWithSite
+	oomWithSiteDown.SitesDown = 1
+	backup := func(kind string) api.Problem {
+		return api.Problem{ID: "backup", Kind: kind, Object: api.ProblemVolume, Since: start,
+			Severity: api.SeverityError}
+	}
 	type list = []api.Problem
 	for name, test := range map[string]struct {
 		before, after list
@@ -35,13 +41,20 @@ func TestProblemIsOnlySentAgainIfItGotWorse(t *testing.T) {
 		"a site suffers":             {list{oom}, list{oomWithSite}, []string{"old"}},
 		"a site recovers":            {list{oomWithSite}, list{oom}, nil},
 		"another kind of error":      {list{oom}, list{old(api.KindCrashing, api.SeverityError)}, nil},
+		"a failing site goes down":   {list{oomWithSite}, list{oomWithSiteDown}, []string{"old"}},
+		"a backup has another fault": {list{backup(api.KindBackupBehind)}, list{backup(api.KindBackupFailed)},
+			[]string{"backup"}},
+		"a warning becomes a consequence": {list{old(api.KindRestarted, api.SeverityWarning), longDown},
+			list{machine(api.KindNodeDown, longDown.Since, oom)}, []string{"machine"}},
 		"an unhealthy node dies": {list{machine(api.KindNodeUnhealthy, start)}, list{machine(api.KindNodeDown, start)},
 			[]string{"machine"}},
 		"a machine dies, and is noticed later": {list{oom},
-			list{oomWithSite, machine(api.KindNodeDown, change.Add(10*time.Second))}, []string{"machine"}},
-		"another task of the job fails": {list{oom}, list{oomWithSite, newError("shop")}, []string{"new"}},
-		"another job fails":             {list{oom}, list{oomWithSite, newError("blog")}, []string{"new", "old"}},
-		"a machine has long been down":  {list{oom, longDown}, list{oomWithSite, longDown}, []string{"old"}},
+			list{oomWithSite, machine(api.KindNodeDown, change.Add(10*time.Second))},
+			[]string{"machine", "old, later"}},
+		"another task of the job fails": {list{oom}, list{oomWithSite, newError("shop")},
+			[]string{"new", "old, later"}},
+		"another job fails":            {list{oom}, list{oomWithSite, newError("blog")}, []string{"new", "old"}},
+		"a machine has long been down": {list{oom, longDown}, list{oomWithSite, longDown}, []string{"old"}},
 		"a new consequence": {list{longDown}, list{machine(api.KindNodeDown, longDown.Since, newError("shop"))},
 			[]string{"machine"}},
 		"a consequence that had its message": {list{oom, longDown},
@@ -60,7 +73,10 @@ func TestProblemIsOnlySentAgainIfItGotWorse(t *testing.T) {
 						continue
 					}
 					for _, r := range c.Put {
-						if r.ToldAt.Equal(now) {
+						switch {
+						case r.ToldAt.Equal(now) && now.Sub(change) >= aftermath:
+							sent = append(sent, r.ID+", later")
+						case r.ToldAt.Equal(now):
 							sent = append(sent, r.ID)
 						}
 					}
