@@ -93,10 +93,10 @@ func (p *Prober) probe(r *runner.Loop, a *instance.Allocation, check int) {
 		return
 	}
 	diagnose := p.portDiagnosis(r, a, c.Port)
-	var unchecked []portDiagnosis
+	var unchecked []publishedPort
 	if !policy.DefaultChecks && !c.RoutingOnly {
 		for _, label := range task.UncheckedPublishedPorts() {
-			unchecked = append(unchecked, p.portDiagnosis(r, a, label))
+			unchecked = append(unchecked, publishedPort{p.portDiagnosis(r, a, label), awaitsVisitors(r, a, label)})
 		}
 	}
 	target := p.probeTarget(r, a, c)
@@ -274,11 +274,25 @@ func runProbe(isDefault bool, diagnose portDiagnosis, connect func() string) (fa
 	return cmp.Or(string(problem), failure)
 }
 
-// findUnreachableListener returns a failure if the program listens on one of the ports, but not where the edge calls
-// it. A check can pass in spite of that, as 'curl localhost' does inside of the instance.
-func findUnreachableListener(ports []portDiagnosis) (failure string) {
-	for _, diagnose := range ports {
-		if problem, _ := diagnose(); reason.Has(problem, reason.OtherAddress) {
+// publishedPort is a port to which none of the task's own checks connects.
+type publishedPort struct {
+	diagnose       portDiagnosis
+	awaitsVisitors bool
+}
+
+// awaitsVisitors reports whether a port has a route, which will send it requests once the instance is healthy.
+func awaitsVisitors(r *runner.Loop, a *instance.Allocation, label string) bool {
+	routed := slices.ContainsFunc(r.Task(a).Routes, func(route api.Route) bool { return route.Port == label })
+	return routed && a.Status().Health != api.HealthHealthy
+}
+
+// findUnreachableListener returns a failure if the program listens, but not where the edge calls it: on another
+// address, or on another port than its route's. A check can pass in spite of that, as 'curl localhost' does inside of
+// the instance.
+func findUnreachableListener(ports []publishedPort) (failure string) {
+	for _, port := range ports {
+		problem, _ := port.diagnose()
+		if reason.Has(problem, reason.OtherAddress) || (port.awaitsVisitors && reason.Has(problem, reason.OtherPort)) {
 			return string(problem)
 		}
 	}
@@ -297,9 +311,7 @@ func (p *Prober) portDiagnosis(r *runner.Loop, a *instance.Allocation, label str
 	tcp := &api.Check{Type: api.CheckTCP, Port: label, Timeout: api.DefaultCheckTimeout}
 	target := p.probeTarget(r, a, tcp)
 	connects := func() bool { return p.connect(running, tcp, target) == "" }
-	// A web server doesn't mind a few empty connections at its start.
-	routed := slices.ContainsFunc(r.Task(a).Routes, func(route api.Route) bool { return route.Port == label })
-	tryIPv6 := routed && a.Status().Health != api.HealthHealthy
+	tryIPv6 := awaitsVisitors(r, a, label) // A web server doesn't mind a few empty connections at its start.
 	return func() (api.Reason, bool) {
 		if lister == nil || i < 0 {
 			return "", false

@@ -77,14 +77,19 @@ func TestRunProbe(t *testing.T) {
 }
 
 func TestPassingCheckDoesNotHideAnUnreachableListener(t *testing.T) {
-	finds := func(problem api.Reason) portDiagnosis { return func() (api.Reason, bool) { return problem, true } }
+	finds := func(problem api.Reason, awaitsVisitors bool) publishedPort {
+		return publishedPort{func() (api.Reason, bool) { return problem, true }, awaitsVisitors}
+	}
 	loopback := reason.OtherAddress.New(netip.MustParseAddrPort("127.0.0.1:80"), 80)
+	otherPort := reason.OtherPort.New("0.0.0.0:8000", 80)
 	// A task with a check of its own decides itself whether it has to listen at all.
-	ports := []portDiagnosis{finds(""), finds(reason.NotListening.New(81))}
+	ports := []publishedPort{finds("", true), finds(reason.NotListening.New(81), true), finds(otherPort, false)}
 	if got := findUnreachableListener(ports); got != "" {
 		t.Errorf("got %q, want no failure", got)
 	}
-	if got := findUnreachableListener(append(ports, finds(loopback))); got != string(loopback) {
-		t.Errorf("got %q, want %q", got, loopback)
+	for want, awaitsVisitors := range map[api.Reason]bool{loopback: false, otherPort: true} {
+		if got := findUnreachableListener(append(ports, finds(want, awaitsVisitors))); got != string(want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
 }
