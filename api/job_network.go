@@ -220,19 +220,20 @@ func (t *Task) validateOnOneNode() error {
 	if !t.overlaps() {
 		return nil
 	}
-	var exclusive string
+	var exclusive, advice string
 	switch {
 	case t.hasFixedAddress():
 		exclusive = "a fixed address"
 	case slices.ContainsFunc(t.Ports, func(p Port) bool { return p.Static != 0 }):
 		exclusive = "a static port"
+		advice = ". For more, replace the port on the host with a route: see 'cube docs routes'"
 	case slices.ContainsFunc(t.Constraints, func(c Constraint) bool { return c.Operator == OpDistinctHosts }):
 		exclusive = OpDistinctHosts
 	default:
 		return nil
 	}
-	return errorAt("", "the job runs together on one node, so a task with %s can only have one instance at a time",
-		exclusive)
+	return errorAt("", "the job runs together on one node, so a task with %s can only have one instance at a time%s",
+		exclusive, advice)
 }
 
 // networkClaims finds the conflicts between a job's tasks.

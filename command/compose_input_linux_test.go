@@ -155,6 +155,7 @@ func TestCommandsFindTheDirectorysJob(t *testing.T) {
 		count("my-shop", "php-fpm", 3)
 		u.types(0, "stop", "-detach", "php_fpm")
 		count("my-shop", "php-fpm", 0)
+		d.write("nightly.hcl", fakeTask("nightly"))
 		u.types(1, "logs", "web")
 		u.complains("job has db, php-fpm")
 

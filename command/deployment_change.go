@@ -29,7 +29,7 @@ func newDeploymentChange(m *cli.Meta, action, synopsis, description string) *cli
 	return &cli.Command{
 		Meta: m, Name: "deployment " + action, Args: "<deployment>", Min: 1, Max: 1, Predict: cli.PredictJobs,
 		MayLoseData: action == "fail", // It may roll back.
-		JobArg:      true, Scope: cli.WholeJob,
+		JobArg:      true, Scope: cli.ChangesJob,
 		Synopsis: synopsis,
 		Description: description +
 			"\n\n<deployment> is a deployment ID or ID prefix. Use a job name to select the job's latest deployment.",

@@ -86,6 +86,7 @@ func TestTasksByTheirNameAlone(t *testing.T) {
 		u.showsOnly("blog shop \n")
 		u.refuses(1, map[string]string{
 			"task revert shop/nope": `job "shop" has no task "nope"`,
+			"task revert db":        "If you mean that, write shop instead of db",
 			"task revert":           "missing argument",
 			"status nope":           `job "nope" not found. This directory's job has`,
 		})

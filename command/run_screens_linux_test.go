@@ -87,6 +87,10 @@ func TestStatusFitsOnAScreen(t *testing.T) {
 		if lines := u.screen(); len(lines) > 15 {
 			t.Errorf("the status has %d lines:\n%s", len(lines), strings.Join(lines, "\n"))
 		}
+		u.columns = 0
+		u.types(0, "stop", "shop/worker")
+		u.types(0, "status", "shop")
+		u.shows("Scaled to 0 = worker")
 	})
 }
 

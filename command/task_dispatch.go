@@ -24,7 +24,7 @@ func newTaskDispatch(m *cli.Meta) *cli.Command {
 	var o dispatchFlags
 	return &cli.Command{
 		Meta: m, Name: "task dispatch", Args: "<name>", Min: 1, Max: 1, Predict: cli.PredictJobs, ReadsInput: true,
-		JobArg: true, Scope: cli.WholeJob,
+		JobArg: true, Scope: cli.ChangesJob,
 		Synopsis: "Run a parameterized or periodic job now",
 		Description: `
 Runs a parameterized job with a payload and metadata, or runs a periodic job now, in addition to its schedule. Each

@@ -19,7 +19,7 @@ func newTaskRevert(m *cli.Meta) *cli.Command {
 	return &cli.Command{
 		Meta: m, Name: "task revert", Args: "<name> [version]", Min: 1, Max: 2, Predict: cli.PredictJobs,
 		MayLoseData: true,
-		JobArg:      true, Scope: cli.WholeJob,
+		JobArg:      true, Scope: cli.ChangesJob,
 		Synopsis: "Revert a job to an earlier version",
 		Description: `
 Undoes a run: the job goes back to an earlier version, together with the other jobs that were changed with it. A job

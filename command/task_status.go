@@ -160,7 +160,7 @@ func jobDetail(ctx context.Context, s *cli.Session, cluster api.Cluster, read *c
 		return err
 	}
 	f := read.Format(s)
-	problems := awaitProblems()
+	problems := awaitProblems(status.DataProblems...)
 	show.LeadingProblems(s, problems.Problems, problems.More)
 	if f.Verbose {
 		printJob(s, f, status, used)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/command/cli"
 	"cube/command/show"
 )
@@ -19,6 +20,7 @@ func printBriefJob(s *cli.Session, f cli.Format, status *api.JobStatus, used sho
 	if !j.Launches() {
 		addProgress(&b, status)
 	}
+	b.AddIf("Scaled to 0", brief.List(emptyTasks(j), 5))
 	b.Add("Version", "%d, submitted %s", j.Version, f.Ago(j.SubmittedAt))
 	b.AddIf("Commit", commitText(j))
 	addOrigin(&b, j)
@@ -48,6 +50,16 @@ func printBriefJob(s *cli.Session, f cli.Format, status *api.JobStatus, used sho
 			s.Print(line + "\n")
 		}
 	}
+}
+
+// emptyTasks returns the tasks that are stopped or scaled to 0, which the table of instances would pass over.
+func emptyTasks(j *api.Job) (names []string) {
+	for _, t := range j.Tasks {
+		if !j.Stopped && !j.Type.EveryNode() && j.CountOf(t) == 0 {
+			names = append(names, t.Name)
+		}
+	}
+	return names
 }
 
 // addUnfinished adds the deployment unless it has succeeded, and the release steps that have yet to end.

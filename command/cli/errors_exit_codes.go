@@ -15,6 +15,8 @@ const (
 	ExitError     = 1
 	ExitNotPlaced = 2   // the job was submitted, but not everything is running
 	ExitNoCommand = 127 // the arguments contain no command
+	// ExitInterrupted is what a shell reports after Ctrl-C. It is for a command that had to clean up first.
+	ExitInterrupted = 130
 )
 
 // failure wraps an error with the action that failed.

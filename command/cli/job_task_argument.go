@@ -14,9 +14,14 @@ const (
 	JobOrTask Scope = iota // A name that both have means the job.
 	OneTask                // A name that both have means the task.
 	WholeJob               // A task stands for its job.
+	// ChangesJob is like WholeJob, but a task only stands for a job that has no others, which would change too.
+	ChangesJob
 	// Interrupting is like JobOrTask, but the user must choose if a Compose project and its service have the same name.
 	Interrupting
 )
+
+// NeedsJob reports whether the command can't act on a single task.
+func (s Scope) NeedsJob() bool { return s == WholeJob || s == ChangesJob }
 
 // SplitName splits "job/task". The task is empty if only a job is given.
 func SplitName(name string) (job, task string) {

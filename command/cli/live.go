@@ -39,7 +39,8 @@ func (s *Session) StartLive() *Live {
 	}
 	l.restore = func() {
 		s.Stdout, s.Stderr = stdout, stderr
-		_, _ = io.WriteString(Unguarded(stdout), "\r"+ansi.EraseLineRight) // The terminal may have echoed ^C.
+		// The terminal may have echoed ^C, and bubbletea leaves the cursor a blinking block.
+		_, _ = io.WriteString(Unguarded(stdout), "\r"+ansi.EraseLineRight+ansi.SetCursorStyle(0))
 		_, _ = stdout.Write(above.partial)
 	}
 	return l

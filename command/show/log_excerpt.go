@@ -38,9 +38,9 @@ func excerpt(lines []string, limit int) (chosen []int) {
 		add(causes[len(causes)-1-n])
 		add(causes[n])
 	}
-	for _, i := range causes { // The first frame of a stack trace says where it happened.
-		if i+1 < len(lines) && stackFrame.MatchString(lines[i+1]) && len(chosen) < limit-1 {
-			add(i + 1)
+	for _, i := range causes {
+		if frame := innermostFrame(lines, i); frame >= 0 && len(chosen) < limit-1 {
+			add(frame)
 		}
 	}
 	for i, line := range slices.Backward(lines) {
@@ -51,6 +51,22 @@ func excerpt(lines []string, limit int) (chosen []int) {
 	}
 	slices.Sort(chosen)
 	return chosen
+}
+
+// innermostFrame returns the line that says where an error happened, or -1. It follows the error, except in Python,
+// where it comes before the source line and its marks.
+func innermostFrame(lines []string, cause int) int {
+	const python = `  File "`
+	for i := cause - 1; i >= max(cause-3, 0); i-- {
+		if strings.HasPrefix(lines[i], python) {
+			return i
+		}
+	}
+	if next := cause + 1; next < len(lines) && stackFrame.MatchString(lines[next]) &&
+		!strings.HasPrefix(lines[next], python) {
+		return next
+	}
+	return -1
 }
 
 func isIndented(line string) bool {

@@ -42,6 +42,18 @@ func TestExcerptHasTheProgramsError(t *testing.T) {
 	}
 }
 
+func TestExcerptSaysWhereTheErrorHappened(t *testing.T) {
+	for want, output := range map[string]string{
+		"line 29,": "Traceback (most recent call last):\n" + repeated(30, "  File \"a.py\", line %d, in f\n    f()") +
+			"KeyError: 'KEY'",
+		"a.js:0:1": "TypeError: x is undefined\n" + repeated(30, "    at f (/app/a.js:%d:1)") + "Node.js v22",
+	} {
+		if text := excerptText(strings.Split(output, "\n"), recentLines, ""); !strings.Contains(text, want) {
+			t.Errorf("%q is missing:\n%s", want, text)
+		}
+	}
+}
+
 func TestRepeats(t *testing.T) {
 	const shown = "    10:00:07 Error: no database\n    ... 12 more lines\n    bye\n"
 	for excerpt, want := range map[string]bool{

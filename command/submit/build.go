@@ -88,12 +88,21 @@ func (p *Project) buildImages(ctx context.Context, nodes api.Nodes,
 			err = checkPlatform(b.job, b.Build, i.archive.Architecture)
 		}
 		if err != nil {
-			return images, cli.Failed(cmp.Or(ctx.Err(), err), "building %q", b.name())
+			return images, cmp.Or(interruption(ctx, s), cli.Failed(err, "building %q", b.name()))
 		}
 		sub.Built = append(sub.Built, api.BuiltImage{Job: b.job.Name, Task: b.Task, Digest: i.archive.Digest(),
 			Architecture: i.archive.Architecture, Volumes: i.archive.Volumes, Ports: i.archive.Ports})
 	}
 	return images, nil
+}
+
+// interruption says so if Ctrl-C has ended a build or an upload, and returns the command's result. It is nil otherwise.
+func interruption(ctx context.Context, s *cli.Session) error {
+	if ctx.Err() == nil {
+		return nil
+	}
+	fmt.Fprintln(s.Stderr, "Interrupted. Nothing was submitted")
+	return cli.ExitCode(cli.ExitInterrupted)
 }
 
 // checkBeforeBuild returns the refusal that the submission would get, whatever its builds produce.
@@ -127,6 +136,7 @@ type build struct {
 	dir, dockerfile string
 	root            *project.Root
 	secrets, env    []string // see buildSecrets
+	sharers         []string // the later tasks that have the same build block
 	tag             string   // the image's name in the engine, once it is built
 }
 
@@ -151,6 +161,9 @@ func (p *Project) prepareBuilds(ctx context.Context, jobs []*api.Job) (builds []
 			b, err := prepareBuild(ctx, p.s, &p.inputs.Files, j, block)
 			if err != nil {
 				return nil, cli.Failed(err, "building %q", cli.TaskPath(j.Name, block.Task))
+			}
+			if same := slices.IndexFunc(builds, b.sameAs); same >= 0 {
+				builds[same].sharers = append(builds[same].sharers, b.name())
 			}
 			builds = append(builds, b)
 		}
@@ -254,7 +267,11 @@ func (b *build) follow(ctx context.Context, s *cli.Session, cmd *exec.Cmd) error
 	}
 	masked := newMaskingWriter(out, b.SensitiveArgs) // Docker prints each instruction with its arguments expanded.
 	cmd.Stdout, cmd.Stderr = masked, masked
-	end := s.Begin(ctx, fmt.Sprintf("Building %q", b.name()), true)
+	title := fmt.Sprintf("Building %q", b.name())
+	if len(b.sharers) > 0 {
+		title += ", also for " + brief.List(b.sharers, 3)
+	}
+	end := s.Begin(ctx, title, true)
 	err := cmd.Run()
 	masked.flush()
 	end()
@@ -353,7 +370,7 @@ func (p *Project) push(ctx context.Context, cluster api.Cluster, images builtIma
 	defer stop()
 	for _, i := range images {
 		if err := p.pushImage(ctx, cluster, i); err != nil {
-			return err
+			return cmp.Or(interruption(ctx, p.s), err)
 		}
 	}
 	return nil

@@ -39,7 +39,7 @@ func FindTarget(ctx context.Context, s *cli.Session, typed string, scope cli.Sco
 	f := &finder{s: s, typed: typed, scope: scope}
 	t, err := f.find(ctx)
 	job, task := cli.SplitName(t.Name)
-	if err != nil || task == "" || scope != cli.WholeJob {
+	if err != nil || task == "" || !scope.NeedsJob() {
 		return t, err
 	}
 	t.Name = job
@@ -50,9 +50,13 @@ func FindTarget(ctx context.Context, s *cli.Session, typed string, scope cli.Sco
 	if _, err := status.OnlyTask(task); err != nil {
 		return t, err
 	}
-	if len(status.Job.Tasks) > 1 {
-		fmt.Fprintf(s.Stderr, "This command applies to all of job %q, not only to its task %s\n", job, task)
+	if len(status.Job.Tasks) == 1 {
+		return t, nil
 	}
+	if scope == cli.ChangesJob {
+		return t, fmt.Errorf("this would change all of job %q, not only its task %s. If you mean that, write %s instead of %s", job, task, s.HintName(job), typed)
+	}
+	fmt.Fprintf(s.Stderr, "This command applies to all of job %q, not only to its task %s\n", job, task)
 	return t, nil
 }
 
@@ -88,7 +92,7 @@ func (f *finder) find(ctx context.Context) (Target, error) {
 	}
 	own := api.ResolveName(f.s.Flags.Namespace, convert.JobName(f.typed))
 	isOwn := slices.Contains(p.jobs, own)
-	if isOwn && (f.scope == cli.JobOrTask || f.scope == cli.WholeJob) {
+	if isOwn && (f.scope == cli.JobOrTask || f.scope.NeedsJob()) {
 		return Target{own, p.composeDir != ""}, nil
 	}
 	deployed, _ := f.deployed(ctx, p) // Another project's job has none of this one's services.
@@ -149,6 +153,9 @@ func (f *finder) findService(ctx context.Context, project []*api.Job, job string
 		return Target{Name: job}, nil
 	}
 	namesake, err := f.job(ctx, job)
+	if err != nil && api.CodeOf(err) != api.CodeForbidden { // It may exist, and be what the user means.
+		return Target{}, cli.Failed(err, "looking up %q", f.typed)
+	}
 	if namesake != nil {
 		found = append(found, api.NamespaceOf(job)+":"+api.ShortName(job))
 	}
@@ -157,7 +164,7 @@ func (f *finder) findService(ctx context.Context, project []*api.Job, job string
 		return Target{}, fmt.Errorf("%q is ambiguous: choose one of %s", f.typed, brief.List(found, 5))
 	case len(found) == 1 && strings.Contains(found[0], "/"):
 		return Target{found[0], true}, nil
-	case len(found) == 0 && err == nil && f.scope != cli.WholeJob: // Those also take IDs, and jobs that are gone.
+	case len(found) == 0 && err == nil && !f.scope.NeedsJob(): // Those also take IDs, and jobs that are gone.
 		return Target{}, fmt.Errorf("job %.80q not found. This directory's job has %s", job, brief.List(all, 10))
 	}
 	return Target{Name: job}, nil
@@ -180,6 +187,9 @@ type localProject struct {
 // readLocalProject needs none of the variables that a run would.
 func readLocalProject(s *cli.Session) (p localProject, _ error) {
 	file, err := FindSource(s, nil)
+	if err != nil && isComposeDirectory(".") { // A nightly job may have a file of its own beside the project.
+		file, err = FindSource(s, []string{"."})
+	}
 	if err != nil {
 		return p, errors.New("this directory has no single task file or Compose project")
 	}

@@ -19,6 +19,7 @@ func ForDrain(ctx context.Context, s *cli.Session, cluster api.Cluster, node *ap
 	ctx, stop := s.Interrupt(ctx)
 	defer stop()
 	m := NewMonitor(s, cluster, cli.TimeoutFlag{}, false)
+	defer m.screen.finish()
 	heading := fmt.Sprintf("Node %s (%s): %s", node.Name, cli.Format{}.ID(node.ID), show.DrainText(node.Drain, s.Now()))
 	m.screen.log(true, cli.Printable(heading))
 	printed := map[string]string{}

@@ -161,7 +161,9 @@ func ForRun(ctx context.Context, s *cli.Session, cluster api.Cluster, o *RunFlag
 		m.jobs[j.Name].submitted = registered.Index
 		m.jobs[j.Name].awaitsBatch = o.AwaitsBatch
 		m.jobs[j.Name].scale = o.Scale
-		if j.Changed {
+		if j.Changed && o.Scale != nil { // That creates no version.
+			m.screen.log(true, fmt.Sprintf("Scaling job %q%s", j.Name, evaluationNote(j.Evaluation, o.Verbose)))
+		} else if j.Changed {
 			m.screen.log(true,
 				fmt.Sprintf("Submitted job %q version %d%s", j.Name, j.Version, evaluationNote(j.Evaluation, o.Verbose)))
 		}
@@ -173,6 +175,9 @@ func ForRun(ctx context.Context, s *cli.Session, cluster api.Cluster, o *RunFlag
 	if err := m.run(ctx); err != nil {
 		m.troubleshoot(ctx)
 		return err
+	}
+	if o.ShowAddresses && ctx.Err() == nil {
+		m.printAddresses(ctx)
 	}
 	m.printCrashes(ctx, nil)
 	for _, j := range registered.Jobs {
@@ -186,9 +191,6 @@ func ForRun(ctx context.Context, s *cli.Session, cluster api.Cluster, o *RunFlag
 				return err
 			}
 		}
-	}
-	if o.ShowAddresses && ctx.Err() == nil {
-		m.printAddresses(ctx)
 	}
 	return nil
 }

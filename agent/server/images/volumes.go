@@ -22,7 +22,7 @@ func (s *Service) SettleVolumes(ctx context.Context, jobs []*api.Job, built []ap
 	}
 	for _, j := range jobs {
 		if j.AutoVolumes {
-			added, err := addFromImages(j, cmp.Or(s.replica.Snapshot().Job(j.Name), &api.Job{}))
+			added, err := addFromImages(j, cmp.Or(s.replica.Snapshot().Job(j.Name), &api.Job{}), p)
 			if err != nil {
 				return nil, err
 			}
@@ -78,11 +78,11 @@ func refuseTask(j *api.Job, t *api.Task, why string) error {
 
 // addFromImages gives a volume to each undeclared VOLUME of a main container. If the job spreads, it also adds the
 // ports that the images EXPOSE.
-func addFromImages(j, current *api.Job) (warnings []api.Problem, _ error) {
+func addFromImages(j, current *api.Job, p Purpose) (warnings []api.Problem, _ error) {
 	for _, t := range j.Tasks {
 		for _, path := range t.Undeclared(t.ImageVolumes) {
 			if near := t.Misplaced(path); near != nil {
-				if near.Backup != nil && near.Contains(path) {
+				if near.Backup != nil && near.Contains(path) && p != BeforeBuild { // The build may drop the VOLUME.
 					return nil, refuseTask(j, t, wording.VolumeEscapesBackups(t.Image, path, near))
 				}
 				if isNewImageVolume(current.Task(t.Name), path) {

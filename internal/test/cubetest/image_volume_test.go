@@ -133,6 +133,24 @@ func TestImageVolumesMustBeDeclared(t *testing.T) {
 	})
 }
 
+// Before a build, nobody knows whether the new image has a VOLUME that takes the place of a removed block.
+func TestPlanBeforeBuildOnlyHasCertainLosses(t *testing.T) {
+	withImageVolumes(t, func(c *volumeImages) {
+		c.deploys(dbTaskOf("plain:1", outerVolume))
+		if err := os.WriteFile(c.Clients[0].DataDir()+"/client/volumes/data_db/rows", []byte("1"), 0o600); err != nil {
+			c.t.Fatal(err)
+		}
+		time.Sleep(time.Minute) // on virtual time, until the node has reported the file
+		const built = "task \"db\" {\nbuild {}\n}\n"
+		for source, want := range map[string]int{built: 1, "job \"db\" {\nauto_volumes = true\n" + built + "}": 0} {
+			f, err := c.Up().PlanJobs(c.t.Context(), api.Submission{Source: source, BeforeBuild: true})
+			if err != nil || len(f.Jobs[0].Losses) != want {
+				c.t.Errorf("got %+v, %v, want %d losses for:\n%s", f, err, want, source)
+			}
+		}
+	})
+}
+
 func TestImageVolumesAreReadBeforeAnInstanceStops(t *testing.T) {
 	withImageVolumes(t, func(c *volumeImages) {
 		c.deploys(dbTaskOf("local:1", outerVolume))

@@ -123,16 +123,17 @@ func (s *Service) planBeforeBuild(ctx context.Context, sub api.Submission) (*api
 	for i, j := range a.jobs {
 		f.Jobs[i].Name = j.Name
 		f.Jobs[i].Diff = &api.Diff{}
-		f.Jobs[i].Losses = slices.DeleteFunc(f.Jobs[i].Losses, mayDependOnBuild)
+		f.Jobs[i].Losses = slices.DeleteFunc(f.Jobs[i].Losses, func(l api.Loss) bool { return mayDependOnBuild(j, l) })
 	}
 	return f, nil
 }
 
 // mayDependOnBuild reports whether an image, an artifact or a seed may still avert a loss.
-func mayDependOnBuild(l api.Loss) bool {
+func mayDependOnBuild(j *api.Job, l api.Loss) bool {
 	switch l.Kind {
-	case api.LossUnmounted, api.LossRemounted, api.LossRetyped, api.LossScaledDown, api.LossSplit, api.LossBackups,
-		api.LossContinuous, api.LossRenamed, api.LossTakenOver:
+	case api.LossUnmounted, api.LossRemounted, api.LossRetyped, api.LossRenamed:
+		return j.AutoVolumes // The new image's VOLUMEs become volumes too.
+	case api.LossScaledDown, api.LossSplit, api.LossBackups, api.LossContinuous, api.LossTakenOver:
 		return false
 	}
 	return true
