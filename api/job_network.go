@@ -226,7 +226,7 @@ func (t *Task) validateOnOneNode() error {
 		exclusive = "a fixed address"
 	case slices.ContainsFunc(t.Ports, func(p Port) bool { return p.Static != 0 }):
 		exclusive = "a static port"
-		advice = ". For more, replace the port on the host with a route: see 'cube docs routes'"
+		advice = ". For more, replace the port on the host with a route. For Compose, that is x-cube: {routes: [{host: example.com, port: 80}]}"
 	case slices.ContainsFunc(t.Constraints, func(c Constraint) bool { return c.Operator == OpDistinctHosts }):
 		exclusive = OpDistinctHosts
 	default:

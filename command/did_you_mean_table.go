@@ -79,14 +79,14 @@ func guesses() []guess {
 		{typed: "compose run, docker compose run, app exec, run detached", command: "exec -fresh TASK -- COMMAND"},
 		{typed: "exec -reuse", advice: "Leave it out, because only -fresh starts a new container"},
 		{typed: "exec -rm", command: "-fresh"},
-		{typed: "cron list, cron ls, cron status, get cronjob, get cronjobs",
-			advice: "'cube status' lists scheduled jobs too, and 'cube task runs JOB' lists the runs of one"},
+		{typed: "jobs, cron list, cron ls, cron status, get cronjob, get cronjobs",
+			advice: "'cube status' lists all jobs, and 'cube status JOB' has the next and last runs of a scheduled one"},
 		{typed: "trigger, invoke, create job, cron run, cron trigger", command: "task dispatch JOB"},
 		{typed: "cron, crons, cronjob, cronjobs, schedule, scheduler",
 			advice: "Add a periodic block to a batch task: see 'cube docs scheduled-jobs'. To run one now: 'cube task dispatch JOB'"},
 
 		// Look
-		{typed: "ps, ls, list, jobs, tasks, get, describe, info, details, containers, show, pods, health, checks, wait",
+		{typed: "ps, ls, list, tasks, get, describe, info, details, containers, show, pods, health, checks, wait",
 			command: "status"},
 		{typed: "alloc list, alloc ls, status -A, status -all-namespaces", command: "status"},
 		{typed: "get node, get nodes, describe node, describe nodes", command: "node status"},
@@ -141,6 +141,7 @@ func guesses() []guess {
 		{typed: "shell, sh, bash, ssh, console, ps exec, alloc exec", command: "exec -it TASK -- sh"},
 		{typed: "copy, scp, sftp, ssh sftp, ps copy", command: "cp TASK:PATH ."},
 		{typed: "forward, proxy, tunnel, port, ps forward", command: "port-forward TASK"},
+		{typed: "port-forward *:*", advice: "Name the task first, as in 'cube port-forward db 15432:5432'"},
 		{typed: "exec -ti, exec -interactive, exec -tty", command: "-it"},
 		{typed: "exec -workdir", command: "-dir"},
 		{typed: "psql, pg psql, pg connect, postgres connect, db shell, db console, db connect, dbconsole",
@@ -162,7 +163,7 @@ func guesses() []guess {
 
 		// Domains
 		{typed: "expose, route add, route create, route set, route remove, route rm, route delete, redirect",
-			advice: "Edit the task's route block, or x-cube in a Compose file, and run 'cube run'. See 'cube docs routes'"},
+			advice: "Give the task a route block, or the Compose service x-cube: {routes: [{host: example.com, port: 80}]}, and run 'cube run'"},
 		{typed: "certificate add, certificate create, certificate auto, https",
 			advice: "Every route gets a certificate by itself: see 'cube certificate list'. For your own, see 'cube certificate set -h'"},
 		{typed: "maintenance", command: "route maintenance on HOST"},

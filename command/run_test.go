@@ -245,7 +245,7 @@ func runGivesUpOnUnhealthyInstance(u user) {
 
 // There is no point in waiting for healthy_deadline if the program is up and listens on another port.
 func runGivesUpOnProgramThatListensElsewhere(u user) {
-	const message = "check up: listens on 127.0.0.1:3000, but the port block says 8080"
+	const message = "check up: listens on 127.0.0.1:3000, but Cube calls it on port 8080"
 	u.failChecks(anyInstance)
 	u = u.through(editJobs(u.c.Up(), func(s *api.JobStatus) { // The fake driver has no sockets.
 		for _, a := range s.Allocations {

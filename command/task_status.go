@@ -167,6 +167,7 @@ func jobDetail(ctx context.Context, s *cli.Session, cluster api.Cluster, read *c
 		show.RecentEvents(s, f, events)
 	} else {
 		printBriefJob(s, f, status, used, problems.Problems)
+		printKills(s, f, status, events)
 	}
 	if len(status.LostSecrets) > 0 {
 		s.Section("Lost secrets")

@@ -9,6 +9,7 @@ import (
 	"cube/api/brief"
 	"cube/command/cli"
 	"cube/command/show"
+	"cube/internal/model"
 )
 
 // printBriefJob prints what 'cube status JOB' shows without -verbose. It is meant to fit on a screen.
@@ -48,6 +49,16 @@ func printBriefJob(s *cli.Session, f cli.Format, status *api.JobStatus, used sho
 		named := func(p api.Problem) bool { return cause != "" && strings.EqualFold(p.Reason, cause+".") }
 		if !slices.ContainsFunc(problems, named) {
 			s.Print(line + "\n")
+		}
+	}
+}
+
+// printKills prints the events in which an instance has lost a process, but runs on. The table has no sign of those.
+func printKills(s *cli.Session, f cli.Format, status *api.JobStatus, events []*api.EventView) {
+	for _, e := range events {
+		runsOn := func(a *api.Allocation) bool { return a.ID == e.Allocation && !a.Phase.Terminal() }
+		if e.Type == model.EventKilled.String() && slices.ContainsFunc(status.Allocations, runsOn) {
+			s.Print(show.TimelineLine(e, f) + "\n")
 		}
 	}
 }

@@ -69,7 +69,7 @@ func (o *volumeRestoreFlags) restore(ctx context.Context, s *cli.Session, c api.
 	rest []string) error {
 	o.Backup = strings.Join(rest, "")
 	if o.Backup == "" && o.At.IsZero() {
-		return errors.New(`the backup is missing: specify an ID, "latest" or -at`)
+		return errors.New(`say which backup: give its ID, "latest" or -at`)
 	}
 	noteUnusedLog(ctx, s, c, name, o.VolumeBackupSelector)
 	move, err := cli.Write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.VolumeMove, error) {

@@ -32,7 +32,7 @@ var instanceTexts = map[reason.Kind]string{
 	reason.SlowStop:  "waiting for the program to exit (kill_timeout is {1})",
 
 	reason.NotListening: "nothing listens on port {1}",
-	reason.OtherPort:    "listens on {1}, but the port block says {2}",
+	reason.OtherPort:    "listens on {1}, but Cube calls it on port {2}",
 	reason.OtherAddress: "listens on {1}, which can't be reached from outside. Make it listen on 0.0.0.0:{2}",
 
 	reason.KillTimeout: "killed because it did not stop within kill_timeout ({1})",

@@ -36,7 +36,7 @@ func TestPortProblem(t *testing.T) {
 			want: "listens on [::]:8080, which can't be reached from outside. Make it listen on 0.0.0.0:8080"},
 		{want: "nothing listens on port 8080"},
 		{sockets: "0.0.0.0:4369", want: "nothing listens on port 8080"},
-		{sockets: "127.0.0.1:3000", want: "listens on 127.0.0.1:3000, but the port block says 8080", elsewhere: true},
+		{sockets: "127.0.0.1:3000", want: "listens on 127.0.0.1:3000, but Cube calls it on port 8080", elsewhere: true},
 		{sockets: "0.0.0.0:3000 127.0.0.1:8080", elsewhere: true,
 			want: "listens on 127.0.0.1:8080, which can't be reached from outside. Make it listen on 0.0.0.0:8080"},
 	} {

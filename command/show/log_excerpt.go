@@ -22,14 +22,25 @@ var (
 	digits = regexp.MustCompile(`\d+`)
 )
 
-// excerpt returns the indexes of at most limit different lines of a program's last output, in order. Runtimes put
+// withoutRepeats keeps only the last of equal lines, because a program that is restarted says the same again.
+func withoutRepeats(lines []string) (kept []string) {
+	seen := map[string]bool{"": true}
+	for _, line := range slices.Backward(lines) {
+		if text := strings.TrimSpace(line); !seen[text] {
+			seen[text] = true
+			kept = append(kept, line)
+		}
+	}
+	slices.Reverse(kept)
+	return kept
+}
+
+// excerpt returns the indexes of at most limit lines of a program's last output, in order. Runtimes put
 // their error before or after a stack trace of any length, and wrappers such as npm then add errors of their own. So it
 // takes the lines that look like an error from both ends, and fills up with the last lines.
 func excerpt(lines []string, limit int) (chosen []int) {
-	seen := map[string]bool{"": true} // A program that is restarted says the same again.
 	add := func(i int) {
-		if text := strings.TrimSpace(lines[i]); len(chosen) < limit && !seen[text] {
-			seen[text] = true
+		if len(chosen) < limit && !slices.Contains(chosen, i) {
 			chosen = append(chosen, i)
 		}
 	}
@@ -91,7 +102,7 @@ func shapeOf(text string) string { return digits.ReplaceAllString(text, "0") }
 func likelyCauses(lines []string) (causes []int) {
 	seen := map[string]bool{}
 	for i, line := range slices.Backward(lines) {
-		if stackFrame.MatchString(line) || strings.TrimSpace(line) == "" {
+		if stackFrame.MatchString(line) {
 			continue
 		}
 		introducesTrace := !isIndented(line) && i+1 < len(lines) && stackFrame.MatchString(lines[i+1])
@@ -117,16 +128,17 @@ func excerptText(lines []string, limit int, missing string) string {
 	for i, line := range lines {
 		plain[i] = string(logmerge.StripColors([]byte(line)))
 	}
+	plain = withoutRepeats(plain)
 	var b strings.Builder
 	chosen := excerpt(plain, limit)
 	for n, i := range chosen {
 		b.WriteString("    " + cli.Printable(strings.ReplaceAll(plain[i], "\t", logmerge.TabSpaces)) + "\n")
-		next := len(lines)
+		next := len(plain)
 		if n+1 < len(chosen) {
 			next = chosen[n+1]
 		}
-		if gap := plain[i+1 : next]; strings.TrimSpace(strings.Join(gap, "")) != "" {
-			fmt.Fprintf(&b, "    ... %s\n", cli.CountOf(len(gap), "more line"))
+		if gap := next - i - 1; gap > 0 {
+			fmt.Fprintf(&b, "    ... %s\n", cli.CountOf(gap, "more line"))
 		}
 	}
 	return b.String()

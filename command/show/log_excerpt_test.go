@@ -2,6 +2,7 @@ package show
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -51,6 +52,15 @@ func TestExcerptSaysWhereTheErrorHappened(t *testing.T) {
 		if text := excerptText(strings.Split(output, "\n"), recentLines, ""); !strings.Contains(text, want) {
 			t.Errorf("%q is missing:\n%s", want, text)
 		}
+	}
+}
+
+func TestExcerptShowsAShortTraceOnceAndWhole(t *testing.T) {
+	trace := []string{"Traceback (most recent call last):", `  File "web.py", line 1, in <module>`, "    import flask",
+		"ModuleNotFoundError: No module named 'flask'"}
+	want := "    " + strings.Join(trace, "\n    ") + "\n"
+	if got := excerptText(slices.Repeat(trace, 6), recentLines, ""); got != want {
+		t.Errorf("got:\n%s", got)
 	}
 }
 

@@ -25,7 +25,7 @@ func (m *runMonitor) troubleshoot(ctx context.Context) {
 		noNodes = noNodes || c.readiness().NoNodes
 		retrying = retrying || c.readiness().Retrying
 		if c.status != nil && !c.overtaken() {
-			instances := api.OnePerSlot(c.status.Allocations, c.version)
+			instances := api.OnePerSlot(show.CurrentInstances(c.status), c.version)
 			failing = append(failing, show.FailingInstances(instances, m.Now())...)
 			for _, a := range instances {
 				if a.Failing(m.Now()) && !slices.Contains(failing, a) {

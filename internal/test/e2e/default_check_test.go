@@ -27,6 +27,6 @@ func TestDefaultCheckSaysWhereTheProgramListens(t *testing.T) {
 		}`, helloimage.Tag, port))
 	}
 	f.does("task", "run", "-detach", file(""))
-	f.comesToSay(generous, "listens on 127.0.0.1:3000, but the port block says 8080", "status", "web")
+	f.comesToSay(generous, "listens on 127.0.0.1:3000, but Cube calls it on port 8080", "status", "web")
 	f.does("task", "run", file("check = false"))
 }

@@ -214,7 +214,7 @@ func (in *installing) addSecondWithSudo() {
 	if after := m2.sh(t, started); after != before {
 		t.Errorf("the machine's own container was %q, and is %q", before, after)
 	}
-	in.expect(0, `cube status web | awk '/^web\[.* run /{print $3}' | sort -u | xargs`, "m1 m2")
+	in.expect(0, `cube status web | awk '/^web\[.* running /{print $3}' | sort -u | xargs`, "m1 m2")
 	in.expect(0, "cube run - <<'E'\n"+taskWithVolume+"\nE", "1 of 1")
 }
 

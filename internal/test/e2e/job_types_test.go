@@ -158,7 +158,7 @@ task "backup" {
 	}
 	f.says(1, `First run: `, "task", "plan", nightly("30 2 29 2 *"))
 	f.says(0, "Next run at "+leapDay(0)+" 02:30 CET", "task", "run", nightly("30 2 29 2 *"))
-	f.says(0, leapDay(1)+" 02:30 CET", "task", "status", "backup")
+	f.says(0, leapDay(1)+" 02:30 CET", "task", "status", "-verbose", "backup")
 	f.says(0, `waiting`, "task", "status")
 	f.says(1, `crons: ["30 2 29 2 *"] => ["30 2 1 7 *"]`, "task", "plan", nightly("30 2 1 7 *"))
 	f.says(0, `-07-01 02:30 CEST`, "task", "run", nightly("30 2 1 7 *"))

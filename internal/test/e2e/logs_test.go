@@ -103,7 +103,7 @@ func TestLogs(t *testing.T) {
 func (f *fleet) measures(job string, instances int, figures string) {
 	f.t.Helper()
 	like := regexp.MustCompile(figures)
-	_, out := f.cube("task", "status", job)
+	_, out := f.cube("task", "status", "-verbose", job)
 	if got := len(like.FindAllString(out, -1)); got != instances || !strings.Contains(out, "Used/reserved: CPU 0") {
 		f.t.Errorf("task status shows the usage of %d instances, want %d:\n%s", got, instances, out)
 	}

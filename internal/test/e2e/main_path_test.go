@@ -74,7 +74,7 @@ func (g *guide) recipes() map[string]func(section) {
 
 func (g *guide) useNewMachines(s section) {
 	g.follow(s)
-	g.await(`cube status shop | awk '/^shop.web\[.* run /{print $3}' | sort -u | wc -l`, "2")
+	g.await(`cube status shop | awk '/^shop.web\[.* running /{print $3}' | sort -u | wc -l`, "2")
 	addresses := []string{"10.77.0.1", "10.77.0.2", "10.77.0.3"}
 	g.pointDNS(addresses...)
 	for _, address := range addresses {

@@ -62,7 +62,8 @@ func TestReinstalledNode(t *testing.T) {
 	n2 := f.join("n2", "127.0.101.2")
 	old := f.does("node", "status", "-t", "{{.ID}}", "n2")[:8]
 	n2.reinstall(t)
-	f.comesToSay(5*time.Minute, "cube node recover "+old, "node", "status")
+	f.comesToSay(5*time.Minute, "cube node recover n2", "node", "status")
+	f.does("node", "recover", "-plan", "n2") // That means the one that is down.
 
 	f.does("task", "run", write(t, "web.hcl", fmt.Sprintf(survivorTask, helloimage.Tag)))
 	f.says(0, "ready", "node", "status", "-t", "{{.Status}}", "n2")

@@ -139,7 +139,7 @@ func TestAttackSearchForPlantedSecrets(t *testing.T) {
 	t.Setenv("CUBE_VAR_control", control)
 	file := write(t, "tasks.hcl", plantedTasks)
 	places["command output"] += f.does("task", "run", "-timeout=2m", file)
-	f.says(0, `No changes: job "web"`, "task", "run", file)
+	f.says(0, "No changes: jobs host, web", "task", "run", file)
 
 	// Each container gets its own values and no others.
 	f.says(0, planted["env"], execHello("web", "-show")...)

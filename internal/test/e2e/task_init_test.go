@@ -47,7 +47,7 @@ END
 		git init; git config user.name Ann; git config user.email ann@example.com
 		git add Dockerfile; git commit -m 'Open the shop'`)
 
-	sh("cube task init; cube run", "only-for-the-build", "URL: http://127.0.0.1")
+	sh("cube task init; cube run -verbose", "only-for-the-build", "URL: http://127.0.0.1")
 	sh("curl -sS --noproxy '*' http://127.0.0.1/env", "hunter2")
 	files := sh("docker export $(docker create $(docker images -q cube-build/my-shop)) | tar -t", "app/Dockerfile")
 	if strings.Contains(files, "app/.env") || strings.Contains(files, "secrets/token") {

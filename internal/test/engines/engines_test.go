@@ -171,7 +171,8 @@ func (m *machine) timeChangedLine(e engine) {
 	var running, ended []time.Duration
 	for version := range 6 {
 		out := m.run(fmt.Sprintf(`echo version %d >version.txt; began=$(date +%%s%%3N)
-			cube run web.hcl 2>&1 | while read -r line; do echo "$(($(date +%%s%%3N) - began))ms $line"; done`, version))
+			cube run -verbose web.hcl 2>&1 |
+				while read -r line; do echo "$(($(date +%%s%%3N) - began))ms $line"; done`, version))
 		if strings.Contains(out, "exporting the whole image") != (e.start == podman) {
 			m.Errorf("only Podman should have to export the whole image:\n%s", out)
 		}

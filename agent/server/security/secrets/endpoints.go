@@ -250,7 +250,7 @@ func namesakeWarning(p *api.Permissions, snapshot *fsm.Snapshot, secret string) 
 			return nil
 		}
 		if found == nil && slices.ContainsFunc(j.Tasks, func(t *api.Task) bool { return t.Env[variable] != "" }) {
-			found = append(found, wording.VariableNotSecret(j.Name, variable))
+			found = append(found, wording.VariableNotSecret(j, variable))
 		}
 	}
 	return found

@@ -170,7 +170,7 @@ func orLeaderChange(ctx context.Context, stores []store, err error) error {
 }
 
 func (s *Service) noStore() error {
-	return api.Errorf(api.CodeInvalid, "the cluster has no store for backups: add a backup block to its settings with 'cube settings apply'")
+	return api.Errorf(api.CodeInvalid, "the cluster has no store for backups: add a backup block to its settings with 'cube settings apply', and one to each volume. See 'cube docs volume-backups'")
 }
 
 // withPoolUnit runs work once the holder has a unit of the pool.
