@@ -13,6 +13,7 @@ import (
 	"cube/api"
 	"cube/command/cli"
 	"cube/internal/lib/resticversion"
+	"cube/internal/model"
 )
 
 // Installer makes machines one cluster. Call Plan, then Apply, and always Close.
@@ -53,6 +54,9 @@ func (in *Installer) Plan(ctx context.Context) error {
 		return err
 	}
 	if err := in.takeCensus(ctx); err != nil {
+		return err
+	}
+	if err := in.noteLateJoins(ctx); err != nil {
 		return err
 	}
 	plan(in.Machines, in.known, in.Packages.Build)
@@ -116,6 +120,23 @@ func (in *Installer) takeCensus(ctx context.Context) error {
 		in.known.nodes = strings.Fields(names)
 	}
 	return nil
+}
+
+// noteLateJoins asks again the machines that an earlier run may have left about to join. If the census has counted one
+// as a server while its own facts are older, the plan would make it a client.
+func (in *Installer) noteLateJoins(ctx context.Context) error {
+	mayJoin := func(m *Machine) bool { return len(m.Join) > 0 && m.ServerID == "" }
+	err := onEach(where(in.Machines, mayJoin), func(m *Machine) error {
+		m.InstallFacts = model.InstallFacts{}
+		if err := m.readFacts(ctx); err != nil {
+			return err
+		}
+		_, err := m.look(ctx)
+		return err
+	})
+	servers := where(in.Machines, func(m *Machine) bool { return m.ServerID != "" })
+	in.known.servers = max(in.known.servers, len(servers))
+	return err
 }
 
 func (in *Installer) checkPorts(ctx context.Context) error {
@@ -303,6 +324,10 @@ func (in *Installer) join(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		// An earlier run's invitation may have worked since the plan.
+		peers = slices.DeleteFunc(peers, func(p api.RaftPeer) bool {
+			return slices.ContainsFunc(servers, func(m *Machine) bool { return len(m.Join) > 0 && m.Name == p.Name })
+		})
 		if len(peers) > in.known.servers {
 			return fmt.Errorf("the cluster has %d servers, and the plan has only counted %d", len(peers), in.known.servers)
 		}
