@@ -70,7 +70,7 @@ func (p Problem) Namespace() string {
 	return ""
 }
 
-// ProblemFilter selects the part of the cluster's list that one screen shows. Exactly one field must be set.
+// ProblemFilter selects the part of the cluster's list that one screen shows. At most one field may be set.
 type ProblemFilter struct {
 	// Job selects a job's own problems, those of its volumes, their causes, and the failures of the nodes that it runs
 	// on. The consequences for other jobs are left out.

@@ -15,7 +15,7 @@ func (h *handler) statusRoutes(service api.StatusReader) []Route {
 		Capability: api.CapRead, Scope: ScopeFiltered, Action: "cluster.read",
 		handler: readAll(h, service.ClusterStatus),
 	}, {
-		Pattern: "GET /v1/problems", summary: "List the problems of a job, a node or all nodes",
+		Pattern: "GET /v1/problems", summary: "List all problems, or those of a job, a node or all nodes",
 		Capability: api.CapRead, Scope: ScopeFiltered, Action: "cluster.read",
 		signature: service.Problems, query: "job node nodes:boolean",
 		handler: readFiltered(h, "", parseProblemFilter,
@@ -39,11 +39,10 @@ func (h *handler) statusRoutes(service api.StatusReader) []Route {
 func parseProblemFilter(v url.Values) (api.ProblemFilter, error) {
 	f := api.ProblemFilter{Job: api.CanonicalName(v.Get("job")), Node: v.Get("node"), Nodes: httpio.IsSet(v, "nodes")}
 	switch f {
-	case api.ProblemFilter{}:
 	case api.ProblemFilter{Job: f.Job}, api.ProblemFilter{Node: f.Node}, api.ProblemFilter{Nodes: true}:
 		return f, nil
 	}
-	return f, api.Errorf(api.CodeInvalid, "set one of job, node and nodes. For all problems, read /v1/status")
+	return f, api.Errorf(api.CodeInvalid, "set at most one of job, node and nodes")
 }
 
 func diagnose(service api.StatusReader) http.HandlerFunc {

@@ -234,21 +234,21 @@ func (a *announcer) withoutRecovering(list []api.Problem, now time.Time) (rest [
 	return rest, causes
 }
 
-// factsOf returns the facts about an open problem that need a message if they are new. Consequences don't count for a
-// job's problem, and only need a message once the aftermath is over.
+// factsOf returns the facts about an open problem that need a message if they are new. Consequences only need one
+// once the aftermath is over. For a job's problem, only one kind counts: a site that suffered is now down altogether.
 func factsOf(p *api.Problem) (urgent, consequences []string) {
 	const maxConsequences = 100 // limits the size of a record
 	if p.Severity == api.SeverityError {
 		urgent = append(slices.Clone(p.Sites), "severity error")
-		for _, site := range p.Sites[:min(p.SitesDown, len(p.Sites))] {
-			urgent = append(urgent, "down "+site)
-		}
 		if p.Object != api.ProblemJob { // For a job, a change from crashing to unhealthy, say, is no worse.
 			urgent = append(urgent, "kind "+p.Kind)
 		}
 	}
 	if p.Object == api.ProblemJob {
-		return urgent, nil
+		for _, site := range p.Sites[:min(p.SitesDown, len(p.Sites))] {
+			consequences = append(consequences, "down "+site)
+		}
+		return urgent, consequences
 	}
 	for _, c := range p.Consequences {
 		if c.Severity == api.SeverityError && len(consequences) < maxConsequences {

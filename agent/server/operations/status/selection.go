@@ -22,10 +22,13 @@ func (s *Service) Problems(ctx context.Context, f api.ProblemFilter,
 		return nil, meta, err
 	}
 	var found []api.Problem
-	if f.Job != "" {
+	switch {
+	case f.Job != "":
 		found, err = s.problemsOfJob(ctx, snapshot, f.Job)
-	} else {
+	case f.Node != "" || f.Nodes:
 		found, err = s.problemsOfNodes(ctx, snapshot, f.Node)
+	default:
+		found, err = s.currentProblems(ctx, snapshot)
 	}
 	if err != nil {
 		return nil, meta, err
