@@ -62,7 +62,7 @@ func TestEveryScreenBlamesTheDeadMachine(t *testing.T) {
 			api.TokenRequest{Name: "viewer", Role: api.RoleViewer, Namespace: "blog"}, api.WriteMeta{})))
 		_, _, err = viewer.Problems(t.Context(), api.ProblemFilter{Job: "shop"}, api.Query{})
 		WantCode(t, err, api.CodeForbidden)
-		for _, f := range []api.ProblemFilter{{Job: "blog:pinned"}, {Node: "m3"}, {Nodes: true}} {
+		for _, f := range []api.ProblemFilter{{Job: "blog:pinned"}, {Node: "m3"}, {Nodes: true}, {}} {
 			list, _, err := viewer.Problems(t.Context(), f, api.Query{})
 			text := fmt.Sprint(list)
 			revealsShop := strings.Contains(text, "shop") || strings.Contains(text, "web.example.com")
@@ -70,10 +70,8 @@ func TestEveryScreenBlamesTheDeadMachine(t *testing.T) {
 				t.Errorf("%+v: a viewer of another namespace gets %s, %v", f, text, err)
 			}
 		}
-		for _, f := range []api.ProblemFilter{{}, {Job: "shop", Nodes: true}} {
-			_, _, err = c.Up().Problems(t.Context(), f, api.Query{})
-			WantCode(t, err, api.CodeInvalid)
-		}
+		_, _, err = c.Up().Problems(t.Context(), api.ProblemFilter{Job: "shop", Nodes: true}, api.Query{})
+		WantCode(t, err, api.CodeInvalid)
 	})
 }
 
