@@ -380,6 +380,7 @@ func (o *operator) bringBack(a *app) {
 			status := o.cube("status " + a.job)
 			if strings.Contains(status.out, "lower the count") {
 				o.insist("task scale " + a.job + "/" + a.task + " 1")
+				status = o.cube("status " + a.job) // Its other advice was an alternative to this one.
 			}
 			if o.consents && strings.Contains(status.out, "to create the volume") {
 				o.insist("volume create -node " + o.workingMachine().Name + " " + a.volume)
