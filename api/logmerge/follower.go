@@ -63,7 +63,7 @@ func (f *Follower) open(ctx context.Context) (io.ReadCloser, error) {
 	if !f.Request.Follow {
 		return cmp.Or(f.patience, &Patience{}).Open(ctx, open)
 	}
-	// Whoever follows has time, so a slow node only gets a warning. Once the log is open, silence is normal.
+	// With -f, the user can wait, so a slow node only gets a warning. Once the log is open, silence is normal.
 	stop := new(Patience).onSilence(func() bool { return true }, func() {
 		if !f.interrupted {
 			f.interrupted = true
