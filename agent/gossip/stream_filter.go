@@ -66,10 +66,14 @@ func checkExchange(r io.Reader) (err error) {
 	if _, err := io.ReadFull(r, kind[:]); err != nil {
 		return err
 	}
-	dec := codec.NewDecoder(r, &codec.MsgpackHandle{})
+	// To skip an unknown field, the decoder would allocate as many bytes as the field claims to have.
+	handle := &codec.MsgpackHandle{}
+	handle.ErrorIfNoField = true
+	dec := codec.NewDecoder(r, handle)
 	var header struct {
 		Nodes        int
 		UserStateLen int
+		Join         bool
 	}
 	if err := dec.Decode(&header); err != nil {
 		return err
@@ -78,7 +82,13 @@ func checkExchange(r io.Reader) (err error) {
 		return fmt.Errorf("invalid header: %d members, %d bytes of user state", header.Nodes, header.UserStateLen)
 	}
 	for range header.Nodes {
-		var state struct{ Vsn []uint8 }
+		var state struct {
+			Name            string
+			Addr, Meta, Vsn []byte
+			Port            uint16
+			Incarnation     uint32
+			State           int
+		}
 		if err := dec.Decode(&state); err != nil {
 			return err
 		}

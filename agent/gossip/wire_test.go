@@ -181,6 +181,7 @@ func FuzzAllowedPacket(f *testing.F) {
 func FuzzCheckStream(f *testing.F) {
 	f.Add([]byte("\x06\x83\xa5Nodes\x01\xacUserStateLen\x00\xa4Join\xc3\x81\xa3Vsn\xc4\x06123456"))
 	f.Add([]byte("\x06\xdf\xff\xff\xff\xff"))
+	f.Add([]byte("\x06\x81\xa1x\xc9\xff\xff\xff\xff\x01"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if r, err := checkStream(bytes.NewReader(b)); err == nil {
 			if got, _ := io.ReadAll(r); !bytes.Equal(got, b) {
