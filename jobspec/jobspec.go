@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hashicorp/hcl/v2/gohcl"
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 
 	"cube/api"
@@ -119,6 +120,17 @@ func IsNomad(src []byte) bool {
 			return inner.Type == "group"
 		})
 	})
+}
+
+// IsSettings reports whether src has the blocks of api.Settings and no others. It doesn't check what is in them.
+func IsSettings(src []byte) bool {
+	body := newParser(src, "", nil).parse()
+	schema, _ := gohcl.ImpliedBodySchema(api.Settings{})
+	if body == nil || len(body.Blocks) == 0 {
+		return false
+	}
+	_, diags := body.Content(schema)
+	return !diags.HasErrors()
 }
 
 //go:embed task_init_example.hcl

@@ -13,6 +13,7 @@ import (
 
 	"cube/api"
 	"cube/command/cli"
+	"cube/command/project"
 	"cube/command/wait"
 	"cube/jobspec"
 )
@@ -20,25 +21,33 @@ import (
 // IsTaskDirectory reports whether the argument stands for all task files in a directory.
 func (f Source) IsTaskDirectory() bool { return cli.IsDirectory(f.Path) && !f.isCompose() }
 
-// taskFilesIn returns the paths of a directory's task files, sorted.
-func taskFilesIn(dir string) (paths []string, err error) {
+// hclFilesIn returns the paths of a directory's task files, and those of its files with the cluster's settings, sorted.
+func hclFilesIn(dir string) (tasks, settings []string, err error) {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
 		name := e.Name()
-		if path.Ext(name) != ".hcl" || e.IsDir() {
+		hidden := name[0] == '.'
+		if path.Ext(name) != ".hcl" || e.IsDir() || hidden || strings.HasPrefix(name, "docker-bake.") {
 			continue
 		}
-		hidden := name[0] == '.'
-		if !hidden && !strings.HasPrefix(name, "docker-bake.") {
-			paths = append(paths, filepath.Join(dir, name))
+		if file := filepath.Join(dir, name); e.Type().IsRegular() && holdsSettings(file) {
+			settings = append(settings, file)
+		} else {
+			tasks = append(tasks, file)
 		}
 	}
-	return paths, cli.PlainPathError(err)
+	return tasks, settings, cli.PlainPathError(err)
+}
+
+func holdsSettings(file string) bool {
+	// If this fails, reading the file as a task file reports why.
+	text, err := readProjectFile(project.New(filepath.Dir(file), nil), file, api.MaxSettingsSize)
+	return err == nil && jobspec.IsSettings([]byte(text))
 }
 
 // directorySubmission reads all task files of a directory. Each gets the variables that it declares.
 func (v *Inputs) directorySubmission(ctx context.Context, s *cli.Session, dir string) (api.Submission, error) {
-	paths, err := taskFilesIn(dir)
+	paths, _, err := hclFilesIn(dir)
 	paths = slices.DeleteFunc(paths, func(path string) bool {
 		if v.holdsVariables(path) {
 			return true

@@ -76,7 +76,8 @@ func warnAboutCopiedSecrets(s *cli.Session, root *project.Root, j *api.Job, b ap
 	composeSecrets []string) {
 	files := ignoreFiles(root, j, b)
 	d := files[len(files)-1]
-	paths := append(secretFiles(j), composeSecrets...)
+	_, settings, _ := hclFilesIn(d.context) // They have the keys of the backup store.
+	paths := slices.Concat(secretFiles(j), composeSecrets, settings)
 	for _, name := range d.admitted(paths...) {
 		if !cli.IsFile(filepath.Join(copied.Context, name)) {
 			continue

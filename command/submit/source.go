@@ -19,7 +19,7 @@ import (
 // FindSource returns the file that the user named, or else the working directory's task file or Compose
 // project.
 func FindSource(s *cli.Session, args []string) (Source, error) {
-	found, _ := taskFilesIn(".")
+	found, _, _ := hclFilesIn(".")
 	isProject := isComposeDirectory(".") || (s.Getenv("COMPOSE_FILE") != "" && len(found) == 0)
 	if len(args) > 0 {
 		file := NamedSource(args[0])
@@ -73,7 +73,7 @@ func (p *Files) readSource(stdin io.Reader, file Source) (name string, source []
 	return name, source, nil
 }
 
-// ReadTaskFile is like readSource, but rejects Compose files and Nomad jobs with a hint on how to convert them.
+// ReadTaskFile is like readSource, but rejects Compose files, Nomad jobs and settings with a hint on what to do.
 func (p *Files) ReadTaskFile(stdin io.Reader, file Source) (name string, source []byte, err error) {
 	path := file.Path
 	name, source, err = p.readSource(stdin, file)
@@ -85,6 +85,8 @@ func (p *Files) ReadTaskFile(stdin io.Reader, file Source) (name string, source 
 		err = errors.New("this is a Compose file. " + howToConvert(path))
 	case strings.EqualFold(filepath.Ext(path), ".nomad"), jobspec.IsNomad(source):
 		err = errors.New("this is a Nomad job. " + howToConvert(path))
+	case jobspec.IsSettings(source):
+		err = errors.New("these are the cluster's settings. To apply them, run: cube settings apply " + cli.ShellQuote(path))
 	default:
 		return name, source, nil
 	}
