@@ -13,13 +13,14 @@ const (
 	NotifyDeploymentFailed    NotifyEvent = "deployment-failed"
 	NotifyDeploymentCancelled NotifyEvent = "deployment-cancelled"
 	NotifyInstanceRestarted   NotifyEvent = "instance-restarted"
+	NotifySiteOffline         NotifyEvent = "site-offline"
 	NotifyProblem             NotifyEvent = "problem" // an entry in the list of problems has opened or ended
 )
 
 // NotifyEvents returns all events that a notify block can subscribe to.
 func NotifyEvents() []NotifyEvent {
 	return []NotifyEvent{NotifyProblem, NotifyDeploymentStarted, NotifyDeploymentSucceeded, NotifyDeploymentFailed,
-		NotifyDeploymentCancelled, NotifyInstanceRestarted}
+		NotifyDeploymentCancelled, NotifyInstanceRestarted, NotifySiteOffline}
 }
 
 // Routine reports whether events of this kind happen when all is well.

@@ -175,10 +175,8 @@ func (t *Task) StopsFirst(kind JobType) Reason {
 	case t.Update.Order == OrderStopFirst:
 		return reason.OrderSet.New("update")
 	}
-	// Any writable volume requires stop-first, even in multi-writer mode. Otherwise, the new instance could start on
-	// another node, where the volume holds different data.
 	for i := range t.Volumes {
-		if v := &t.Volumes[i]; !v.Reads() {
+		if v := &t.Volumes[i]; v.OneWriter() {
 			return reason.OrderVolume.New(v.Source)
 		}
 	}

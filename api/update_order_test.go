@@ -19,7 +19,8 @@ func TestStopsFirst(t *testing.T) {
 		reason.OrderDevices.New():      func(t *Task) { t.Devices = []DeviceRequest{{Type: "gpu"}} },
 		reason.OrderNoReplace.New():    func(t *Task) { t.Disconnect = Disconnect{LostAfter: time.Hour} },
 		reason.OrderVolume.New("data"): func(t *Task) {
-			t.Volumes = []VolumeRequest{{Source: "data", Access: AccessMultiWriter}}
+			t.Volumes = []VolumeRequest{{Source: "uploads", Access: AccessMultiWriter},
+				{Source: "data", Access: AccessSingleWriter}}
 		},
 		reason.OrderHostNetwork.New("raw_exec"): func(t *Task) { t.Driver = "raw_exec" },
 	} {

@@ -302,11 +302,15 @@ type NewVolume struct {
 	Task        string
 	PerInstance bool   `json:",omitempty"`
 	Seed        string `json:",omitempty"` // the local path that fills it
+	InTrash     bool   `json:",omitempty"` // a node's trash has an earlier volume of that name
 }
 
 func (v NewVolume) String() string {
 	if v.Seed != "" {
 		return fmt.Sprintf("Cube will create volume %s for %s from %s", v.Name, v.Task, v.Seed)
+	}
+	if v.InTrash {
+		return fmt.Sprintf("Cube will create an empty volume %s for %s. Its earlier data is in the trash: to bring that back, run 'cube volume recover %[1]s'", v.Name, v.Task)
 	}
 	if v.PerInstance {
 		return fmt.Sprintf("Cube will create an empty volume %s for each new instance of %s", v.Name, v.Task)

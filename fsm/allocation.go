@@ -198,7 +198,7 @@ func (s *state) change(j *job, old, a allocation) {
 	}
 	stuck := a.failure != old.failure && (a.failure.OfImage() || a.failure == model.FailureEngine)
 	lostHealth := old.countsHealthy() && !a.countsHealthy()
-	if ended || stuck || lostHealth {
+	if ended || stuck || lostHealth || a.restarts > old.restarts {
 		t.degraded = s.index
 	}
 	started := a.phase == api.PhaseRunning && old.phase != api.PhaseRunning

@@ -170,7 +170,8 @@ func (s *state) updateDeployment(d *model.Deployment) {
 		return
 	}
 	changed := d.Status != old.Status || numPromoted(d) != numPromoted(old)
-	if changed && !row.current().Stopped {
+	trialEnded := slices.ContainsFunc(old.OnTrial, func(task string) bool { return !d.KeepsLastOld(task) })
+	if (changed || trialEnded) && !row.current().Stopped {
 		s.evaluate(row, api.CauseDeployment, "", nil)
 	}
 }

@@ -120,6 +120,42 @@ func (s *state) queueDeploymentChange(change model.DeploymentChange, d *model.De
 	s.queueNotification(n)
 }
 
+// queueOfflineSites queues a notification if a change of a job takes sites offline. Somebody has asked for that, so
+// it is no problem, but it may be a mistake. It must be called right after the change's event is emitted. before may be
+// nil.
+func (s *state) queueOfflineSites(before, after *api.Job) {
+	if before == nil || api.IsPreview(api.NamespaceOf(after.Name)) {
+		return
+	}
+	var hosts []string
+	for _, t := range before.Tasks {
+		movesOn := len(servedHosts(after, after.Task(t.Name))) > 0 // A site that gets a new name isn't offline.
+		for _, host := range servedHosts(before, t) {
+			serves := func(t *api.Task) bool { return slices.Contains(servedHosts(after, t), host) }
+			if !movesOn && !slices.ContainsFunc(after.Tasks, serves) && !slices.Contains(hosts, host) {
+				hosts = append(hosts, host)
+			}
+		}
+	}
+	if len(hosts) > 0 {
+		entry := s.events[len(s.events)-1].TimelineEntry()
+		s.queueNotification(model.Notification{Event: api.NotifySiteOffline, Entry: &entry, Hosts: hosts})
+	}
+}
+
+// servedHosts returns the hosts whose visitors should reach an instance of the task, which may be nil.
+func servedHosts(j *api.Job, t *api.Task) (hosts []string) {
+	if t == nil || j.Stopped || j.CountOf(t) == 0 {
+		return nil
+	}
+	for _, r := range t.Routes {
+		if r.Redirect == "" {
+			hosts = append(hosts, r.Host)
+		}
+	}
+	return hosts
+}
+
 // queueCrashes queues notifications for the instances that crashed in the current log entry, unless that makes them a
 // problem. Similar crashes share one notification.
 func (s *state) queueCrashes() {

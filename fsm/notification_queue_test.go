@@ -56,6 +56,36 @@ func TestNotificationQueue(t *testing.T) {
 	equal(t, "cursor in an earlier snapshot", before.NotifyCursors()[0].Position, 0)
 }
 
+func TestOfflineSitesAreAnnounced(t *testing.T) {
+	c := newCluster(t)
+	c.nodes("n1")
+	c.ok(webhooks("a"))
+	register := func(count int, host string) {
+		j := testJob("web", api.JobService, count)
+		j.Tasks[0].Ports = []api.Port{{Label: "http", To: 80}}
+		if host != "" {
+			j.Tasks[0].Routes = []api.Route{{Host: host, Port: "http"}}
+		}
+		c.register(j)
+	}
+	register(1, "old.test")
+	register(1, "stopped.test")
+	c.ok(&StopJob{Name: "web"})
+	register(1, "scaled.test")
+	c.ok(&ScaleJob{Name: "web", Count: 0})
+	c.ok(&ScaleJob{Name: "web", Count: 1})
+	register(1, "edited.test")
+	register(0, "edited.test")
+	c.ok(&StopJob{Name: "web"})
+	register(2, "removed.test")
+	register(2, "")
+	var hosts []string
+	for _, n := range c.m.Snapshot().NotificationsAfter(0) {
+		hosts = append(hosts, n.Hosts...)
+	}
+	equals(t, "hosts", hosts, []string{"stopped.test", "scaled.test", "edited.test", "removed.test"})
+}
+
 func TestNotificationQueueIsBounded(t *testing.T) {
 	s := newState()
 	s.setNotifyReceivers([]api.Webhook{{Name: "a"}})

@@ -224,6 +224,7 @@ func (s *state) registerJob(spec *api.Job, r registration) RegisteredJob {
 	s.recount(next)
 	s.emit(model.Event{Type: model.EventSubmitted, Job: next.name, Version: accepted.Version, By: s.by,
 		Detail: accepted.Provenance()})
+	s.queueOfflineSites(old, &accepted)
 	s.beginDeployment(&accepted, old, r)
 	s.stopBrokenRuns(&accepted, r.who)
 	return RegisteredJob{Name: next.name, Version: accepted.Version, Changed: true,

@@ -52,6 +52,9 @@ func (b *ScaleJob) apply(s *state, who string) Result {
 	next := s.replaceVersion(row, 0, scaled)
 	s.recount(next)
 	s.emit(model.Event{Type: model.EventScaled, Job: old.Name, Version: old.Version, By: s.by, Detail: what})
+	if b.Why == "" { // Otherwise it is the autoscaler, which follows the file.
+		s.queueOfflineSites(old, scaled)
+	}
 	r.Registered = []RegisteredJob{{Name: old.Name, Version: old.Version, Changed: true,
 		Evaluation: s.evaluate(next, api.CauseScale, "", nil)}}
 	return r

@@ -128,6 +128,7 @@ func (s *state) stopJob(b *StopJob, who string) Result {
 		s.skipDelayOfStopping(next)
 	}
 	s.emit(model.Event{Type: model.EventStopped, Job: next.name, Version: stopped.Version, By: s.by})
+	s.queueOfflineSites(old, &stopped)
 	s.cancelDeployment(b.Name, reason.JobStopped.New(), who)
 	s.stopReleases(b.Name, false)
 	r.Evaluation = s.evaluate(next, api.CauseStop, "", nil)

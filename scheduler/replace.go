@@ -66,6 +66,9 @@ func (c *reconciler) finish(t *api.Task, slots []slot) {
 	for i := range slots {
 		s := &slots[i]
 		updateHeld := held && s.isUpdating()
+		if s.next == slotHealthy && s.isUpdating() && c.keepsForTrial(t, slots, s) {
+			continue
+		}
 		switch {
 		case s.next == slotHealthy && !updateHeld:
 			c.takeOver(s)
@@ -73,6 +76,26 @@ func (c *reconciler) finish(t *api.Task, slots []slot) {
 			c.abandon(s, d.Change())
 		}
 	}
+}
+
+// keepsForTrial reports whether the slot's outdated instance has to stay. See model.Deployment.KeepsLastOld.
+func (c *reconciler) keepsForTrial(t *api.Task, slots []slot, s *slot) bool {
+	if !c.state.Deployment(c.job.Name).KeepsLastOld(t.Name) {
+		return false
+	}
+	servesOld := func(s *slot) bool { return s.state == slotOutdated && s.last.Proven() }
+	if !servesOld(s) || c.evicting(s.last) != nil {
+		return false
+	}
+	servesNew := false
+	for i := range slots {
+		other := &slots[i]
+		if other != s && servesOld(other) {
+			return false
+		}
+		servesNew = servesNew || other.state == slotHealthy || (other.isUpdating() && other.next == slotHealthy)
+	}
+	return servesNew
 }
 
 // takeOver stops a slot's old instance once its replacement is healthy.

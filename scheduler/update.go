@@ -103,7 +103,10 @@ func (c *reconciler) oldIsStopping(s *slot) bool {
 func (c *reconciler) replaceOlder(r *request, slots []slot, p *updateProgress) {
 	next := takeUpToLimit(r.task.Update.MaxParallel, len(p.busy), p.unhealthy, standbysFirst(slots, p.healthy))
 	c.replaceInOrder(r, slots, c.reload(r, slots, next))
-	if waits := append(p.busy, next...); len(waits) > 0 {
+	old := slices.IndexFunc(slots, func(s slot) bool { return s.state == slotOutdated })
+	if old >= 0 && len(p.busy) == 0 && slots[old].next != slotStarting && c.keepsForTrial(r.task, slots, &slots[old]) {
+		c.waitInUpdate(reason.AwaitTrial.New())
+	} else if waits := append(p.busy, next...); len(waits) > 0 {
 		c.waitInUpdate(c.waitsFor(r.task, &slots[waits[0]]))
 	} else {
 		c.reportLeftovers(r.task, slots)
@@ -138,6 +141,10 @@ func (c *reconciler) stopOlder(r *request, slots []slot, next []int, why api.Rea
 	quota, ask := c.quotaAfterStops(r, slots), r.task.Reserved()
 	for _, i := range next {
 		s := &slots[i]
+		if c.keepsForTrial(r.task, slots, s) {
+			stays.Wanted--
+			continue
+		}
 		freed := quotaWithout(quota, s.last)
 		begun := c.replace(replacement{slot: s, order: api.OrderStopFirst, as: r, reason: why,
 			place: func() (int, grant, bool) {

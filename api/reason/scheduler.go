@@ -229,10 +229,11 @@ const (
 	AwaitStart     = Args2[Reason, string]("await-start")  // instance, node (optional)
 	AwaitHealth    = Args2[Reason, string]("await-health") // instance, node (optional)
 	AwaitReconnect = Args1[Reason]("await-reconnect")      // instance
-	AwaitRoom      = Args1[Reason]("await-room")           // instance
-	AwaitFailed    = Args1[Reason]("await-failed")         // instance that failed
-	NewInstance    = Args1[Reason]("new-instance")         // name of the instance
-	OldInstance    = Args1[string]("old-instance")         // name of the instance
+	AwaitTrial     = Plain("await-trial")
+	AwaitRoom      = Args1[Reason]("await-room")   // instance
+	AwaitFailed    = Args1[Reason]("await-failed") // instance that failed
+	NewInstance    = Args1[Reason]("new-instance") // name of the instance
+	OldInstance    = Args1[string]("old-instance") // name of the instance
 )
 
 // Reason codes for deployment progress, promotion and failure.
@@ -246,6 +247,7 @@ const (
 	// healthy instances, all instances, progress_deadline
 	NoProgress      = Args3[int, int, time.Duration]("no-progress")
 	NotHealthyAfter = Args2[string, time.Duration]("not-healthy-after") // instance, healthy_deadline
+	KeepsCrashing   = Args1[string]("keeps-crashing")                   // instance
 	InstanceFailed  = Args1[string]("instance-failed")                  // instance
 	NoArtifact      = Args1[string]("no-artifact")                      // instance
 	// instance (its image or an artifact is unavailable)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/internal/model"
 )
 
@@ -17,6 +18,9 @@ func Notification(e *model.TimelineEntry, name func(id string) string) string {
 	}
 	return "Job " + v.Job + ": " + v.Text
 }
+
+// SitesOffline says what a change of a job means for its visitors.
+func SitesOffline(hosts []string) string { return "That takes " + brief.List(hosts, 3) + " offline" }
 
 // Outage describes a time without a leader that has ended.
 func Outage(end time.Time, length time.Duration) string {

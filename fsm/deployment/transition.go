@@ -127,6 +127,7 @@ type Step struct {
 	Seen    uint64
 	To      string     // one of the steps in package model, such as model.StepProgress
 	Task    string     `json:",omitempty"` // only for model.StepRelease
+	OnTrial []string   `json:",omitempty"` // only for model.StepTrial
 	Reason  api.Reason `json:",omitempty"`
 	Healthy int        `json:",omitempty"`
 	Tasks   []api.DeploymentTask
@@ -141,6 +142,10 @@ func Apply(old *model.Deployment, m *Step, f Inputs) *model.Deployment {
 		return nil
 	}
 	d := *old
+	if m.To == model.StepTrial {
+		d.OnTrial = slices.Clone(m.OnTrial)
+		return &d
+	}
 	d.By = f.Who
 	d.Tasks = append([]api.DeploymentTask(nil), m.Tasks...)
 	for i := range d.Tasks {

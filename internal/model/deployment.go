@@ -30,6 +30,8 @@ type Deployment struct {
 	RevertedTo uint64               `json:",omitempty"`
 	Healthy    int                  `json:",omitempty"` // highest number of healthy instances so far
 	Tasks      []api.DeploymentTask // sorted by name
+	// OnTrial names the tasks whose visitors have yet to show that the version works. See KeepsLastOld.
+	OnTrial []string `json:",omitempty"`
 	// Since holds the time at which the deployment was started or last resumed. Time elapsed before then doesn't count
 	// toward the deadlines.
 	Since      time.Time
@@ -79,6 +81,12 @@ func (d *Deployment) OnHold(task string) bool {
 		d.Unpromoted(task)
 }
 
+// KeepsLastOld reports whether the task's last healthy instance of an earlier version stays beside a healthy new one.
+// If the new version fails its requests, some visitors are then still served. It returns false if d is nil.
+func (d *Deployment) KeepsLastOld(task string) bool {
+	return d != nil && d.Status == api.DeploymentRunning && slices.Contains(d.OnTrial, task)
+}
+
 // Unpromoted reports whether the task has canaries that have not been promoted.
 func (d *Deployment) Unpromoted(task string) bool {
 	if d == nil {
@@ -106,6 +114,7 @@ const (
 	StepProgress = "progress" // record progress
 	StepExtend   = "extend"   // start the deadlines again, because a node's outage holds the deployment up
 	StepPromote  = "promote"  // promote healthy canaries, for jobs with auto_promote
+	StepTrial    = "trial"    // change Deployment.OnTrial
 	StepRelease  = "release"  // start a task's release step
 	StepSucceed  = "succeed"
 	StepFail     = "fail"

@@ -19,6 +19,7 @@ type Notification struct {
 	Outage  time.Duration   `json:",omitempty"` // how long the cluster had no leader before At, at most
 
 	Deployment *Deployment `json:",omitempty"` // for deployment events: the deployment right after the event
+	Hosts      []string    `json:",omitempty"` // for api.NotifySiteOffline
 	Receiver   string      `json:",omitempty"` // the webhook that Message is for
 }
 

@@ -60,7 +60,7 @@ type Waits struct {
 //
 // The deadlines don't run while only a node's outage holds the deployment up, for at most api.MaxHold.
 //
-// Before that, the release steps must succeed.
+// With auto_revert, an instance that keeps crashing also fails it. Before all that, the release steps must succeed.
 func Assess(d *model.Deployment, job *api.Job, rows iter.Seq[model.AllocationRow], now time.Time, w Waits) Outcome {
 	j := assessment{d: d, job: job, now: now, tasks: map[string]*count{}, ahead: w.Ahead}
 	j.evaluating = w.Evaluating
@@ -92,6 +92,7 @@ func Assess(d *model.Deployment, job *api.Job, rows iter.Seq[model.AllocationRow
 	for _, t := range job.Tasks {
 		j.tasks[t.Name].addDisconnected()
 	}
+	j.checkCrashes()
 	j.checkDependencies()
 	j.checkEnded()
 	j.checkReleases(w.Runs)
@@ -378,6 +379,30 @@ func (j *assessment) since(row *model.AllocationRow) time.Time {
 func (j *assessment) blame(row *model.AllocationRow, why func(instance string) api.Reason) {
 	if j.cause == "" {
 		j.cause, j.culprit = why(api.InstanceName(row.Job, row.Task, row.Slot)), row.ID
+	}
+}
+
+// maxCrashes is how often a new instance may exit before auto_revert gives up on it. By default, that takes 15 s plus
+// the program's own time.
+const maxCrashes = 5
+
+// checkCrashes fails an update that can be reverted if a new instance keeps exiting. It leaves that to healthy_deadline
+// if the update also starts a task that the program may be waiting for.
+func (j *assessment) checkCrashes() {
+	for _, t := range j.job.Tasks {
+		if !t.Update.AutoRevert || j.d.Before == 0 || j.d.Automatic {
+			continue
+		}
+		mayBeAwaited := func(other *api.Task) bool {
+			c := j.tasks[other.Name]
+			return other != t && len(other.Ports) > 0 && (!c.complete() || !c.newest.Before(j.d.CreatedAt))
+		}
+		for _, row := range j.tasks[t.Name].troubled {
+			crashes := row.Wanted() && !row.Proven() && row.Failure == model.FailureExit && row.Restarts >= maxCrashes
+			if crashes && j.isNew(&row) && !slices.ContainsFunc(j.job.Tasks, mayBeAwaited) {
+				j.blame(&row, reason.KeepsCrashing.New)
+			}
+		}
 	}
 }
 

@@ -22,6 +22,8 @@ const (
 	// A version passes after enoughRequests without a failure. A version that fails a quarter of its requests has a
 	// chance of 0.3% to pass.
 	enoughRequests = 20
+	// firstRequests are enough to make a version suspect that fails most of its requests.
+	firstRequests = 8
 
 	// maxExtrapolation is the number of new requests that may be compared with one old request.
 	maxExtrapolation = 4
@@ -59,6 +61,9 @@ func (c Comparison) Suspect() bool { return c.excess() >= max(1.5, minExcessShar
 
 // Enough reports whether the new version has had enough requests to be judged.
 func (c Comparison) Enough() bool { return c.Requests >= enoughRequests }
+
+// Tried reports whether the new version has had enough requests for a first impression.
+func (c Comparison) Tried() bool { return c.Requests >= firstRequests }
 
 // Reason describes a comparison that is Worse.
 func (c Comparison) Reason(task string) api.Reason {

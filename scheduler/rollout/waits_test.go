@@ -52,3 +52,31 @@ func TestDependencyTimeout(t *testing.T) {
 		t.Errorf("db is running: %+v", v)
 	}
 }
+
+func TestCrashesEndAnUpdateThatCanBeReverted(t *testing.T) {
+	start := time.Unix(1_700_000_000, 0)
+	db, web := api.DefaultTask("db"), api.DefaultTask("web")
+	db.Ports, web.Update.AutoRevert = []api.Port{{Label: "sql"}}, true
+	job := &api.Job{Name: "shop", Type: api.JobService, Tasks: []*api.Task{db, web}, Version: 3}
+	d := &model.Deployment{Job: "shop", Version: 3, Before: 2, Status: api.DeploymentRunning, CreatedAt: start,
+		Since: start, ProgressAt: start}
+	database := model.AllocationRow{Job: "shop", Task: "db", Version: 3, Phase: api.PhaseRunning,
+		Health: api.HealthHealthy, CreatedAt: start.Add(-time.Hour).UnixNano()}
+	app := model.AllocationRow{Job: "shop", Task: "web", Version: 3, Phase: api.PhasePreparing,
+		Failure: model.FailureExit, Restarts: 4, CreatedAt: start.UnixNano()}
+	expect := func(when string, fails bool) {
+		t.Helper()
+		rows := slices.Values([]model.AllocationRow{database, app})
+		v := rollout.Assess(d, job, rows, start.Add(time.Minute), rollout.Waits{})
+		if fails != (v.Step == model.StepFail) {
+			t.Errorf("%s: %+v", when, v)
+		}
+	}
+	expect("after four crashes", false)
+	app.Restarts++
+	expect("after five", true)
+	web.Update.AutoRevert = false
+	expect("without auto_revert", false)
+	web.Update.AutoRevert, database.CreatedAt = true, start.UnixNano()
+	expect("if the database was replaced too", false)
+}

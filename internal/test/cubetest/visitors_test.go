@@ -77,6 +77,8 @@ type site struct {
 	leave   func()
 	version uint64
 	errors  [64]atomic.Int32 // in percent, by version
+	// The number of failed requests since the last that was served, and its highest value.
+	failedInARow, longestOutage atomic.Int32
 }
 
 func withSite(t *testing.T, servers int, test func(*testing.T, *site)) {
@@ -93,8 +95,10 @@ func withSite(t *testing.T, servers int, test func(*testing.T, *site)) {
 			case b == nil:
 				return api.OutcomeNoInstance
 			case random.Int32N(100) < s.errors[b.Version()].Load():
+				s.longestOutage.Store(max(s.longestOutage.Load(), s.failedInARow.Add(1)))
 				return api.OutcomeError
 			}
+			s.failedInARow.Store(0)
 			return api.OutcomeServed
 		})
 		time.Sleep(20 * time.Second)
@@ -247,7 +251,7 @@ func TestErrorsStopARollout(t *testing.T) {
 		s.deploy(1, 50, revert, api.DeploymentReverted)
 		s.deploy(1, 50, revert+`order = "stop-first"`, api.DeploymentReverted)
 		s.deploy(3, 50, revert+"canary = 1\nauto_promote = true", api.DeploymentReverted)
-		s.deploy(1, 50, "", api.DeploymentFailed)
+		s.deploy(1, 50, `order = "stop-first"`, api.DeploymentFailed) // Otherwise the old instance would go on.
 		if j, _, _ := s.Up().Job(t.Context(), "web", api.Query{}); j.Summary.Status != api.JobUpdateFailed {
 			t.Errorf("the job is %s", j.Summary.Status)
 		}
@@ -265,10 +269,27 @@ func TestErrorsStopARollout(t *testing.T) {
 	})
 }
 
+func TestBrokenVersionNeverGetsAllVisitors(t *testing.T) {
+	for _, c := range []struct {
+		count  int
+		update string
+	}{{1, ""}, {2, ""}, {2, `order = "stop-first"`}, {3, "max_parallel = 3"}} {
+		withSite(t, 1, func(t *testing.T, s *site) {
+			update := "auto_revert = true\n" + c.update
+			s.deploy(c.count, 0, update, api.DeploymentSuccessful)
+			time.Sleep(10 * time.Second)
+			s.deploy(c.count, 100, update, api.DeploymentReverted)
+			if n := s.longestOutage.Load(); n == 0 || n > 15 {
+				t.Errorf("%+v: %d requests in a row have failed", c, n)
+			}
+		})
+	}
+}
+
 func TestNewLeaderStopsARollout(t *testing.T) {
 	withSite(t, 3, func(t *testing.T, s *site) {
 		s.submit(1, 50, "auto_revert = true")
-		time.Sleep(api.DefaultMinHealthyTime + time.Second) // The old instance gets no more requests.
+		time.Sleep(api.DefaultMinHealthyTime + time.Second)
 		s.Leader().Crash()
 		s.ends(api.DeploymentReverted)
 	})

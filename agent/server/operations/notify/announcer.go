@@ -240,9 +240,12 @@ func factsOf(p *api.Problem) (urgent, consequences []string) {
 	const maxConsequences = 100 // limits the size of a record
 	if p.Severity == api.SeverityError {
 		urgent = append(slices.Clone(p.Sites), "severity error")
-		if p.Object != api.ProblemJob { // For a job, a change from crashing to unhealthy, say, is no worse.
+		if p.Object != api.ProblemJob { // For a job, a change from out of memory to crashing, say, is no worse.
 			urgent = append(urgent, "kind "+p.Kind)
 		}
+	}
+	if p.Object == api.ProblemJob && p.Kind == api.KindUnhealthy {
+		urgent = append(urgent, "kind "+p.Kind) // Unlike a crash, a hang lasts until somebody acts.
 	}
 	if p.Object == api.ProblemJob {
 		for _, site := range p.Sites[:min(p.SitesDown, len(p.Sites))] {

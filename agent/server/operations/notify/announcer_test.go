@@ -41,6 +41,7 @@ func TestProblemIsOnlySentAgainIfItGotWorse(t *testing.T) {
 		"a site suffers":             {list{oom}, list{oomWithSite}, []string{"old"}},
 		"a site recovers":            {list{oomWithSite}, list{oom}, nil},
 		"another kind of error":      {list{oom}, list{old(api.KindCrashing, api.SeverityError)}, nil},
+		"a program hangs":            {list{oom}, list{old(api.KindUnhealthy, api.SeverityWarning)}, []string{"old"}},
 		"a failing site goes down":   {list{oomWithSite}, list{oomWithSiteDown}, []string{"old"}},
 		"a backup has another fault": {list{backup(api.KindBackupBehind)}, list{backup(api.KindBackupFailed)},
 			[]string{"backup"}},

@@ -117,6 +117,9 @@ func jobMessage(s *fsm.Snapshot, n *model.Notification) *message {
 	m := &message{Text: wording.Notification(n.Entry, s.NodeName), Count: int(n.Entry.Count),
 		Namespace: api.NamespaceOf(v.Job), Job: api.ShortName(v.Job), Task: v.Task, Version: v.Version,
 		Instances: v.Instances, Nodes: v.Nodes, Reason: v.Detail}
+	if len(n.Hosts) > 0 {
+		m.Text += ". " + wording.SitesOffline(n.Hosts)
+	}
 	if d := n.Deployment; d != nil {
 		m.Deployment = s.Text().Format(d.ID)
 		m.Reason = wording.Reason(d.Reason)

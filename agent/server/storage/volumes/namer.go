@@ -399,12 +399,22 @@ func ToCreate(s *fsm.Snapshot, jobs ...*api.Job) (out []api.NewVolume) {
 				if !listed && (namer{s, j, nil}).isNewInAnySlot(t, i) {
 					perSlot := t.Count > 1 && t.ForSlot(1).Volumes[i].Slot > 0
 					out = append(out, api.NewVolume{Name: r.Source, Task: t.Name, Seed: j.SeedOf(r.Source).Source,
-						PerInstance: perSlot || j.Type.EveryNode()})
+						PerInstance: perSlot || j.Type.EveryNode(), InTrash: isInTrash(s, j, r.Source)})
 				}
 			}
 		}
 	}
 	return out
+}
+
+func isInTrash(s *fsm.Snapshot, j *api.Job, volume string) bool {
+	isCopy := func(t api.TrashedCopy) bool { return t.Volume == volume && t.Label.Owner == j.VolumeOwner() }
+	for n := range s.Nodes() {
+		if slices.ContainsFunc(n.Trash, isCopy) {
+			return true
+		}
+	}
+	return false
 }
 
 // isNewInAnySlot reports whether an instance of t gets a new volume for the request with the given index.

@@ -26,6 +26,8 @@ const (
 	// many of them have failed.
 	requestWait = 10 * time.Second
 	suspectWait = time.Minute
+	// A task's last old instance waits up to trialWait for the first requests to a new one, or else up to suspectWait.
+	trialWait = 5 * time.Second
 	// reconnectTime is how long a program may need to notice that another task of its job is back.
 	reconnectTime = 3 * time.Second
 	// minBaseline is the number of samples below which those of earlier versions are added.
@@ -78,7 +80,7 @@ func (all *trafficWatches) update(l *Loop, s *fsm.Snapshot) {
 		w := all.byID[d.ID]
 		if w == nil {
 			ctx, stop := context.WithCancel(all.ctx)
-			w = &trafficWatch{loop: l, id: d.ID, stop: stop}
+			w = &trafficWatch{loop: l, id: d.ID, stop: stop, servesSince: map[string]time.Time{}}
 			if len(d.Tasks) > 1 {
 				w.countFrom = l.Now() // A previous leader may have seen one of the tasks down.
 			}
@@ -105,17 +107,19 @@ type trafficWatch struct {
 	ready signal.Broadcast // the loop would accept the version
 
 	// These fields belong to run.
-	countFrom  time.Time // earlier requests to the new version don't count
-	readySince time.Time
-	worseSince time.Time
+	countFrom   time.Time // earlier requests to the new version don't count
+	readySince  time.Time
+	worseSince  time.Time
+	servesSince map[string]time.Time // by task: when a new instance was first seen to be healthy
 }
 
 // findings sums up the comparisons of a job's tasks.
 type findings struct {
 	worse    api.Reason
-	unproven api.Reason    // see unprovenReason
-	wait     time.Duration // how long it is worth waiting for more requests
-	active   bool          // there is traffic to judge
+	unproven api.Reason               // see unprovenReason
+	wait     time.Duration            // how long it is worth waiting for more requests
+	active   bool                     // there is traffic to judge
+	trials   map[string]time.Duration // by task: how long it is worth keeping an old instance
 }
 
 func (w *trafficWatch) run(ctx context.Context) {
@@ -155,17 +159,41 @@ func (w *trafficWatch) check(ctx context.Context) (active bool) {
 		v := Assess(s, d, now)
 		m = &deployment.Step{ID: d.ID, Seen: d.ModifyIndex, To: model.StepFail, Reason: f.worse, Healthy: v.Healthy,
 			Tasks: v.Tasks}
-	case f.worse != "" || !acceptsVersion(m) || now.Sub(w.readySince) < f.wait:
+	case !acceptsVersion(m):
+		return w.updateTrials(s, d, f, now) || f.active
+	case f.worse != "" || now.Sub(w.readySince) < f.wait:
 		return f.active
 	case m.To == model.StepSucceed:
 		m.Reason = cmp.Or(f.unproven, m.Reason)
 	}
 	w.loop.log(d, m)
-	if err := w.loop.Apply(&fsm.AdvanceDeployments{Moves: []deployment.Step{*m}}); err != nil {
-		w.loop.Logger.Warn("failed to update a deployment, retrying", "job", d.Job, "error", err)
-	}
+	w.apply(d, *m)
 	w.readySince = time.Time{}
 	return true
+}
+
+// updateTrials stores which tasks keep an old instance, and reports whether any does. A site without steady traffic
+// keeps none, so its rollout isn't delayed.
+func (w *trafficWatch) updateTrials(s *fsm.Snapshot, d *model.Deployment, f findings, now time.Time) bool {
+	var onTrial []string
+	for _, t := range Assess(s, d, now).Tasks {
+		if t.Healthy > 0 && w.servesSince[t.Task].IsZero() {
+			w.servesSince[t.Task] = now
+		}
+		if wait := f.trials[t.Task]; wait > 0 && (t.Healthy == 0 || now.Sub(w.servesSince[t.Task]) < wait) {
+			onTrial = append(onTrial, t.Task)
+		}
+	}
+	if !slices.Equal(onTrial, d.OnTrial) {
+		w.apply(d, deployment.Step{ID: d.ID, Seen: d.ModifyIndex, To: model.StepTrial, OnTrial: onTrial})
+	}
+	return len(onTrial)+len(d.OnTrial) > 0
+}
+
+func (w *trafficWatch) apply(d *model.Deployment, m deployment.Step) {
+	if err := w.loop.Apply(&fsm.AdvanceDeployments{Moves: []deployment.Step{m}}); err != nil {
+		w.loop.Logger.Warn("failed to update a deployment, retrying", "job", d.Job, "error", err)
+	}
 }
 
 // trueSince returns the time since which a condition has held, or zero.
@@ -178,6 +206,7 @@ func trueSince(holds bool, before, now time.Time) time.Time {
 
 func (w *trafficWatch) compare(ctx context.Context, s *fsm.Snapshot, d *model.Deployment) (f findings) {
 	tasks := watchedTasks(s, d)
+	f.trials = map[string]time.Duration{}
 	if len(tasks) > 0 && len(d.Tasks) > 1 && anyServiceDown(s, s.Job(d.Job)) {
 		// While the rollout restarts the database, errors are not the fault of the web app.
 		w.countFrom = w.loop.Now().Add(reconnectTime)
@@ -199,6 +228,10 @@ func (w *trafficWatch) compare(ctx context.Context, s *fsm.Snapshot, d *model.De
 		switch {
 		case c.Suspect() && stillFails(next):
 			f.wait = suspectWait
+			f.trials[t.Name] = min(suspectWait, t.Update.ProgressDeadline/2)
+		case busy && !c.Tried():
+			f.wait = max(f.wait, requestWait)
+			f.trials[t.Name] = min(trialWait, t.Update.ProgressDeadline/2)
 		case !complete, busy && !c.Enough():
 			f.wait = max(f.wait, requestWait)
 		}
