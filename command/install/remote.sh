@@ -65,7 +65,12 @@ update_lists() {
 }
 
 add_docker() {
-	command -v dockerd || unless_locked apt-get install -y --no-remove docker.io
+	if ! command -v dockerd; then
+		# Without this, each update of Docker's package would stop all containers.
+		[ -e /etc/docker/daemon.json ] ||
+			echo '{"live-restore": true}' | install -D -m 644 /dev/stdin /etc/docker/daemon.json
+		unless_locked apt-get install -y --no-remove docker.io
+	fi
 	systemctl enable --now docker
 }
 

@@ -63,6 +63,9 @@ func TestInstall(t *testing.T) {
 	}
 	in.refuseUnfitMachine()
 	in.startOneMachine()
+	if got := in.m1.sh(t, "docker info --format {{.LiveRestoreEnabled}}"); got != "true" {
+		t.Errorf("Docker's live restore is %s", got)
+	}
 	in.addSecondWithSudo()
 	in.addThird()
 	in.refuseForeignCluster()
