@@ -136,6 +136,9 @@ func (g guesser) hintFor(name string) func(context.Context, *cli.Session, string
 		command := "COMMAND"
 		if len(args) > 1 && flag == "" {
 			var quoted []string
+			if kind == "<other>" && !strings.Contains(args[0], ":") { // It names no task or image, but a program.
+				quoted = append(quoted, cli.ShellQuote(args[0]))
+			}
 			for _, arg := range args[1:] {
 				quoted = append(quoted, cli.ShellQuote(arg))
 			}

@@ -217,13 +217,12 @@ func (o *installation) finish(ctx context.Context, cluster api.Cluster) error {
 			fmt.Fprintf(o.s.Stderr, "Warning: %s\n", cli.Printable(p.Name+": "+p.Summary+". "+p.Hint))
 		}
 	}
-	o.s.Print(fmt.Sprintf("The cluster has %s and %s ready.", cli.CountOf(status.Healthy, "server"),
-		cli.CountOf(status.Nodes.Ready, "node")))
+	next := "For its problems and risks, run 'cube cluster status'."
 	if status.Jobs.Total == 0 {
-		o.s.Print(" To deploy an app, run 'cube task init' and 'cube run' in its directory.\n")
-	} else {
-		o.s.Print(" For its problems and risks, run 'cube cluster status'.\n")
+		next = "To deploy an app, run 'cube task init' and 'cube run' in its directory."
 	}
+	o.s.PrintAdvice(fmt.Sprintf("The cluster has %s and %s ready. %s", cli.CountOf(status.Healthy, "server"),
+		cli.CountOf(status.Nodes.Ready, "node"), next))
 	return nil
 }
 

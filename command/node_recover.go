@@ -434,7 +434,7 @@ func (r *machineRecovery) remove(ctx context.Context) (err error) {
 	if !r.read.PrintsData() {
 		removal.print(r.s, cli.Format{}, r.machine)
 		if r.machine.Server != nil {
-			r.s.Print("The cluster now has one server fewer. To replace it, run 'cube server invite'. If a pipeline's CUBE_ADDR names it, change that.\n")
+			r.s.PrintAdvice("The cluster now has one server fewer. To replace it, run 'cube install' with the other machines and a new one. If a pipeline's CUBE_ADDR names it, change that.")
 		}
 	}
 	return nil

@@ -120,6 +120,6 @@ func (r *machineRemoval) print(s *cli.Session, _ cli.Format, m machine) {
 		s.Print("Its agent shuts down in a few seconds. If it also runs a client, restart it now with -client -join HOST and without -server.\n")
 	}
 	if m.Server != nil {
-		s.Print("The server's disk still holds the cluster's keys. If someone else could read the disk, run 'cube operator trust rotate' and change your secrets.\n")
+		s.PrintAdvice("The server's disk still holds the cluster's keys. If someone else could read the disk, run 'cube operator trust rotate' and change your secrets.")
 	}
 }

@@ -53,6 +53,9 @@ func (r *restoreFlags) restoreAndResume(ctx context.Context, s *cli.Session, c a
 	}
 	resume := resumption{yes: r.yes}
 	if err := resume.run(ctx, s, c); err != nil {
+		if code := api.CodeOf(err); code == api.CodeUnauthenticated || code == api.CodeForbidden {
+			return errors.New("the cluster is on hold, and the backup has replaced your login. To log in again, run 'cube install USER@MACHINE' with the new machine, and then 'cube operator resume'")
+		}
 		s.Print(stillHeld + "\n")
 		return cli.Failed(err, "resuming the cluster")
 	}

@@ -115,10 +115,10 @@ func changeSecret(ctx context.Context, s *cli.Session, o *wait.RunFlags, action 
 	if o.Detach || len(jobs) == 0 {
 		return nil
 	}
-	undo := "New jobs will still use the new values. To undo the change, set the old ones together."
+	undo := "Jobs that were not rolled back use the new values, and so will new ones. To undo the change, set the old ones together."
 	if len(c.Others) == 0 {
 		o.Secret = c.Name
-		undo = fmt.Sprintf("Version %d is still the current value, so new jobs will use it.\n"+
+		undo = fmt.Sprintf("Version %d is still the current value. Jobs that were not rolled back use it, and so will new ones.\n"+
 			"To undo the change: cube secret revert %s", c.Version, cli.Printable(s.HintName(c.Name)))
 	}
 	err = wait.ForRun(ctx, s, cluster, o, &c.Registered)

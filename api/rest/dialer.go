@@ -158,7 +158,7 @@ func dialTLS(ctx context.Context, addr string, config *tls.Config) (net.Conn, er
 	}
 	raw.Close()
 	if errors.Is(err, identity.ErrUnknownRoot) {
-		return nil, api.Errorf(api.CodeForbidden, "refusing to send credentials: %s is not a server of the cluster that issued them. Check the address", addr)
+		return nil, api.Errorf(api.CodeForbidden, "refusing to send credentials: %s is not a server of the cluster that issued them. Check the address. If the cluster there was restored or replaced, 'cube install USER@MACHINE' logs you in again", addr)
 	}
 	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
 		return nil, errors.New("the agent closed the connection. If the agent is a client, check that it can reach a server")

@@ -23,6 +23,8 @@ func UndeclaredVolumes(t *api.Task, part string, paths []string) string {
 		switch {
 		case near != nil && near.Name == "":
 			line += fmt.Sprintf("but host path %s is at %s. If the program keeps its data in the VOLUME, change that entry of host_paths to:\n  %q\nIf the VOLUME's own files may be lost, add this to the task instead:%s", near.Source, near.Destination, near.Source+":"+p, scratch)
+		case near != nil && near.Destination == "/var/lib/postgresql/data" && p == "/var/lib/postgresql":
+			line += fmt.Sprintf("but volume %q is at %s, as for PostgreSQL 17 and earlier. If it has data, a new major version can't read that: follow \"Upgrade PostgreSQL\" in 'cube docs daily-tasks'. For a new database, change the volume to:\n  destination = %q", near.Name, near.Destination, p)
 		case near != nil:
 			line += fmt.Sprintf("but volume %q is at %s. If the program keeps its data in the VOLUME, change the volume to:\n  destination = %q\nIf the VOLUME's own files may be lost, add this to the task instead:%s", near.Name, near.Destination, p, scratch)
 		case unlisted >= 0:

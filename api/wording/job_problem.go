@@ -264,6 +264,9 @@ func UnhealthyProblem(f *FailingInstances, t *api.Task) api.Problem {
 	hint := checkHint(f)
 	if !model.ListensElsewhere(f.Status.Message) {
 		hint += " If the program hangs, run 'cube task restart " + f.Row.Job + "/" + t.Name + "'."
+		if !slices.ContainsFunc(t.Checks, func(c api.Check) bool { return c.RestartAfter > 0 }) {
+			hint += " To have Cube do that, set restart_after in the check."
+		}
 	}
 	failsOver := slices.ContainsFunc(t.Ports, func(p api.Port) bool { return p.OnUnhealthy == api.PortClose })
 	knowsRoles := slices.ContainsFunc(t.Checks, func(c api.Check) bool { return c.RoutingOnly })

@@ -15,7 +15,7 @@ func (s *Session) Confirm(yes bool, question string) error {
 	if !s.IsTerminal() {
 		return errors.New("this action cannot be undone. Use -yes to confirm in non-interactive mode")
 	}
-	fmt.Fprintf(s.Stdout, "%s [y/N] ", question)
+	s.Print(s.wrapped(question+" [y/N]") + " ")
 	reply, err := bufio.NewReader(s.Stdin).ReadString('\n')
 	if err != nil && reply == "" {
 		return fmt.Errorf("failed to read confirmation: %w", err)

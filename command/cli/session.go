@@ -3,6 +3,7 @@ package cli
 import (
 	"flag"
 	"fmt"
+	"strings"
 
 	"cube/api"
 )
@@ -83,6 +84,16 @@ func (s *Session) Width() int {
 
 // Print writes text to standard output as it is.
 func (s *Session) Print(text string) { fmt.Fprint(s.Stdout, text) }
+
+// PrintAdvice prints a paragraph. In a terminal, its lines break between words, and not within a quoted command.
+func (s *Session) PrintAdvice(text string) { s.Print(s.wrapped(text) + "\n") }
+
+func (s *Session) wrapped(text string) string {
+	if s.Width() == 0 {
+		return text
+	}
+	return strings.Join(WrapAdvice(text, s.Width()), "\n")
+}
 
 // PrintTable prints t, truncated to fit the terminal. The -verbose flag disables truncation, because truncated IDs are
 // useless.

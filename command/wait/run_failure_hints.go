@@ -93,6 +93,11 @@ func (m *runMonitor) nextStep(ctx context.Context, failing []*api.Allocation) st
 		}
 		return "Fix the cause and run again. To see all output: " + command
 	}
+	rolledBack := func(c *runCondition) bool { return c.status.Job.Version > c.version }
+	if c := cmp.Or(find(func(c *runCondition) bool { return rolledBack(c) && !c.status.Job.Launches() }),
+		find(rolledBack)); c != nil {
+		return "Fix the cause and run again. To see the program's output: cube logs " + c.hintName
+	}
 	waits := func(c *runCondition) bool { return c.check(m.Now()).state != met && !c.status.Job.Stopped }
 	if c := find(waits); c != nil {
 		return "To see what the job waits for: cube task explain " + c.hintName

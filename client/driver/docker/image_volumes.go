@@ -89,7 +89,7 @@ func checkImageVolumes(c *driver.Config, i image.InspectResponse) (*driver.Confi
 		}
 	}
 	if paths := api.UndeclaredVolumes(volumes, destinations, c.Options); len(paths) > 0 && !c.DiscardsVolumes {
-		return nil, imageRefused(fmt.Errorf("image %s has a VOLUME at %s, which needs a volume or an ephemeral_disk with exactly that destination (a Compose file gets one when you run it again)", api.ShortImage(c.Image), paths[0]))
+		return nil, imageRefused(fmt.Errorf("image %s has a VOLUME at %s, which needs a volume or an ephemeral_disk with exactly that destination ('cube run' now gives a task file's lines to add, and a Compose file a volume)", api.ShortImage(c.Image), paths[0]))
 	}
 	return &marked, nil
 }

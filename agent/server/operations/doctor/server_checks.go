@@ -10,7 +10,7 @@ import (
 // seconds.
 const maxBehind = 10_000
 
-const addServer = "To add a server, run 'cube server invite' and follow its instructions."
+const addServer = "To add servers, name the old and the new machines: 'cube install root@m1 root@m2 root@m3'. By hand, start with 'cube server invite'."
 
 func checkVoters(f *Facts, found *findings) {
 	voters := f.Status.Voters

@@ -214,6 +214,9 @@ func (s *Service) writeSecret(ctx context.Context, body fsm.Body, w api.WriteMet
 	for _, j := range r.Jobs[len(names):] {
 		if j.Changed {
 			change.Jobs = append(change.Jobs, j)
+			if _, reverts := body.(*fsm.RevertSecret); reverts { // That is what the warning would advise.
+				continue
+			}
 			for _, name := range names {
 				change.Warnings = append(change.Warnings, dataWarnings(snapshot.Job(j.Name), name)...)
 			}
