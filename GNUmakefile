@@ -61,7 +61,7 @@ test-kernel: ## test the tunnel and the firewall rules on Debian's kernel, in an
 	.ci/kernel-machine
 
 # The tests of these packages compute in one goroutine. Under the race detector, they take minutes and can't find a race.
-SEQUENTIAL := fsm|jobspec|scheduler|internal/(test/lifecycle|test/floors|tools/bench/micro|tools/bench/packing)
+SEQUENTIAL := fsm|jobspec|scheduler|internal/(test/lifecycle|test/floors|tools/bench/packing)
 
 .PHONY: test-race
 test-race: ## run the concurrent tests under the race detector; needs a C compiler
@@ -158,20 +158,24 @@ check-ui: $(UI_PACKAGES) # check the web UI's types and formatting, and that web
 	@rm -rf bin/committed; cp -R website/dist bin/committed; gzip -dr bin/committed/assets
 	@diff -rq bin/dist bin/committed || { echo "website/dist is out of date: run make ui" >&2; exit 1; }
 
-SCENARIOS ?= agent c1m c100k churn sizes nodeloss reconnect idle watch restart failover oneshot sandbox edge network \
-	containers compose deploy postgres recovery framework
+SCENARIOS ?= deploy containers recovery postgres footprint edge c1m c100k churn sizes nodeloss reconnect idle restart \
+	framework
 
 .PHONY: bench
 bench: build ## run the benchmarks of website/docs/internals/performance.md (an hour; needs Docker), or some: SCENARIOS="c1m idle"
-	$(if $(filter compose,$(SCENARIOS)),$(HAS_COMPOSE) || .ci/install)
-	$(if $(filter deploy postgres recovery,$(SCENARIOS)),$(MAKE) --no-print-directory tools)
+	$(if $(filter deploy postgres recovery footprint,$(SCENARIOS)),$(MAKE) --no-print-directory tools)
 	$(if $(filter edge,$(SCENARIOS)),./.ci/bench-tools)
-	$(if $(filter network,$(SCENARIOS)),command -v wg >/dev/null || .ci/install wg:wireguard-tools)
-	$(if $(filter network,$(SCENARIOS)),$(GO) build -o bin/wireguard-go golang.zx2c4.com/wireguard)
 	$(GO) build -o bin/bench ./internal/tools/bench
 	@trap 'exit 130' INT; failed=; \
 		for scenario in $(SCENARIOS); do bin/bench $$scenario -cube $(BIN) || failed="$$failed $$scenario"; echo; done; \
 		[ -z "$$failed" ] || { echo "Failed scenarios:$$failed" >&2; exit 1; }
+
+.PHONY: recording
+recording: ## make the README's recording from a real run; needs root, installs packages
+	@$(MAKE) --no-print-directory tools TOOLS='docker-registry:docker-registry termtosvg:termtosvg'
+	@.ci/postgres-images && .ci/package-machine bare
+	$(GO) test -vet=off -count=1 -timeout 30m -tags integration,rclone,long ./internal/test/e2e -run '^TestFrontPage$$' \
+		-record-to $(CURDIR)/website/recording.svg
 
 .PHONY: ratios
 ratios: build ## run small benchmarks, which fail if a ratio exceeds its limit; needs root and Docker

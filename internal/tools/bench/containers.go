@@ -9,7 +9,7 @@ import (
 	"cube/internal/tools/bench/containers"
 )
 
-// measureContainers compares Cube with plain Docker, and with Nomad if it is on the PATH.
+// measureContainers compares Cube with plain Docker.
 func measureContainers(ctx context.Context, args []string) error {
 	f := flag.NewFlagSet("containers", flag.ContinueOnError)
 	var o options
@@ -31,19 +31,20 @@ func measureContainers(ctx context.Context, args []string) error {
 	return o.publish(r)
 }
 
-// measureCompose compares Cube with Docker Compose.
-func measureCompose(ctx context.Context, args []string) error {
-	f := flag.NewFlagSet("compose", flag.ContinueOnError)
+// measureFootprint measures what Cube takes from a small machine.
+func measureFootprint(ctx context.Context, args []string) error {
+	f := flag.NewFlagSet("footprint", flag.ContinueOnError)
 	var o options
-	cfg := containers.Config{Progress: progress(), Instances: 10}
+	cfg := containers.Config{Progress: progress()}
 	f.StringVar(&o.json, "json", "", "also write the result to this file")
 	f.StringVar(&cfg.Cube, "cube", "bin/cube", "binary to measure")
-	f.DurationVar(&cfg.Timeout, "timeout", 10*time.Minute, "maximum duration before the run fails")
-	compose := f.String("compose", ".ci/compose", "program that runs Docker Compose")
+	f.DurationVar(&cfg.Timeout, "timeout", 20*time.Minute, "maximum duration before the run fails")
+	app := f.String("image", "cube/shop:1", "base image with Django and gunicorn")
+	database := f.String("database", "cube/postgres:1", "image of PostgreSQL")
 	if err := f.Parse(args); err != nil {
 		return err
 	}
-	r, err := containers.Compose(ctx, cfg, *compose)
+	r, err := containers.Footprint(ctx, cfg, *app, *database)
 	if err != nil {
 		return err
 	}

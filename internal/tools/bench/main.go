@@ -18,7 +18,6 @@ import (
 	"syscall"
 
 	"cube/internal/tools/bench/fleet"
-	"cube/internal/tools/bench/network"
 	"cube/internal/tools/bench/packing"
 )
 
@@ -32,8 +31,12 @@ type scenario struct {
 // scenarios returns all scenarios in the order they appear in the help text.
 func scenarios() []scenario {
 	return []scenario{
-		{"agent", "measure a single agent's startup time, idle usage, binary size and submit latency",
-			measureAgent},
+		{"deploy", "follow a one-line change from 'cube run' until two instances serve it", measureDeploy},
+		{"containers", "compare the start of 60 containers with Docker, and cut a machine's power", measureContainers},
+		{"recovery", "compare the backup and the restore of PostgreSQL with pg_basebackup and restic", measureRecovery},
+		{"postgres", "measure what continuous backups cost PostgreSQL and the leader", measurePostgres},
+		{"footprint", "compare the memory and CPU time of Cube and Docker on one machine with an app", measureFootprint},
+		{"edge", "compare the CPU time and memory of the edge process with Traefik, Caddy and nginx", measureEdge},
 		{"c1m", "submit a million instances to 5,000 simulated nodes at the same time", c1m()},
 		{"c100k", "submit 100,000 instances to 500 simulated nodes at the same time", c100k()},
 		{"churn", "replace 500 instances per second in a cluster running 200,000", churn},
@@ -45,23 +48,7 @@ func scenarios() []scenario {
 		{fleet.Command, "", serveFleet},
 		{packing.Command, "replay a real cluster trace to compare packing efficiency across schedulers",
 			func(ctx context.Context, args []string) error { return packing.Run(ctx, args, os.Stdout) }},
-		{"watch", "measure the latency and cost of notifying 10,000 blocking queries", measureWatch},
-		{"oneshot", "measure the overhead that Cube adds to starting a Docker container",
-			measureOneshot},
-		{"sandbox", "compare the time from submission to running for exec and Docker", measureSandbox},
 		{"restart", "kill and restart a server that holds a million instances", restart},
-		{"failover", "kill the leader under load 100 times, measure recovery time and check for lost writes",
-			measureFailover},
-		{"edge", "compare the CPU time of the edge process with nginx, HAProxy and CoreDNS", measureEdge},
-		{"network", "compare a call between nodes with a direct connection and a hand-made tunnel", measureNetwork},
-		{network.Command, "", network.Traffic},
-		{"containers", "compare start time, memory and recovery with Docker and Nomad on three machines",
-			measureContainers},
-		{"compose", "compare the start of a project of ten services with Docker Compose", measureCompose},
-		{"deploy", "follow a one-line change from 'cube run' until two instances serve it", measureDeploy},
-		{"postgres", "measure what continuous backups cost PostgreSQL and the leader", measurePostgres},
-		{"recovery", "compare the backup and the restore of PostgreSQL with pg_basebackup and restic", measureRecovery},
-		{"micro", "run the hot-path microbenchmarks and print results for benchstat", measureMicro},
 		{"ci", "run scaled-down benchmarks and fail if any metric exceeds its limit", measureCI},
 		{watchersName, "", watchers},
 	}

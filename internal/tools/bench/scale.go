@@ -60,7 +60,6 @@ func measureBurst(b scale.Burst, nodes, classes int) func(context.Context, []str
 		f.IntVar(&b.Count, "count", b.Count, "number of instances per job")
 		f.StringVar(&b.Scheduler, "scheduler", "",
 			"scheduling algorithm to use; defaults to the servers' setting")
-		f.DurationVar(&b.TimeTarget, "within", b.TimeTarget, "target time for all instances to be running (0 for none)")
 		// Use a closure so that b is read only after measure has parsed the flags.
 		return f.measure(ctx, args,
 			func(ctx context.Context, cfg scale.Config) (*result.Result, error) { return b.Run(ctx, cfg) })
@@ -70,13 +69,13 @@ func measureBurst(b scale.Burst, nodes, classes int) func(context.Context, []str
 // c1m starts a million instances. The instances are small so that 200 fit on each node.
 func c1m() func(context.Context, []string) error {
 	return measureBurst(scale.Burst{Name: "c1m", Jobs: 1000, Count: 1000, CPU: 0.03, Memory: 100,
-		TimeTarget: time.Minute, LeaderGiB: 1.5}, 5000, 20)
+		ProfileFor: time.Minute}, 5000, 20)
 }
 
 // c100k is c1m scaled down by a factor of ten.
 func c100k() func(context.Context, []string) error {
 	return measureBurst(scale.Burst{Name: "c100k", Jobs: 318, Count: 315, CPU: 0.03, Memory: 100,
-		TimeTarget: 5 * time.Second}, 500, 2)
+		ProfileFor: 5 * time.Second}, 500, 2)
 }
 
 // idle measures a fully loaded cluster with no activity.

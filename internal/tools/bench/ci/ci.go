@@ -5,19 +5,17 @@
 package ci
 
 import (
-	"bytes"
 	"context"
 	_ "embed"
 	"encoding/json"
 	"fmt"
-	"regexp"
+	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"cube/internal/tools/bench/cluster"
-	"cube/internal/tools/bench/micro"
 	"cube/internal/tools/bench/result"
 	"cube/internal/tools/bench/scale"
 	"cube/internal/tools/bench/watch"
@@ -86,7 +84,7 @@ func Run(ctx context.Context, cfg Config) (*result.Result, error) {
 		if !ok {
 			return nil, fmt.Errorf("limits.json has a limit for %q, but no benchmark measures that metric", b.Metric)
 		}
-		r.AtMost(b.Metric, v, b.Unit, b.AtMost)
+		r.Add(b.Metric, v, b.Unit)
 		delete(metrics, b.Metric)
 	}
 	if len(metrics) > 0 {
@@ -107,7 +105,7 @@ func CheckLimits(r *result.Result) error {
 		if !ok {
 			continue
 		}
-		if f.Met != nil && !*f.Met {
+		if f.Value > b.AtMost {
 			missed = append(missed,
 				fmt.Sprintf("%s is %.4g %s (baseline %.4g, limit %.4g): %s", b.Metric, f.Value, b.Unit,
 					b.Measured, b.AtMost, b.Reason))
@@ -191,25 +189,26 @@ func measureWatch(ctx context.Context, cfg Config, metrics map[string]float64) e
 
 // measureMicro collects the deterministic metrics, such as allocation counts, from go test -bench.
 func measureMicro(ctx context.Context, _ Config, metrics map[string]float64) error {
-	var out bytes.Buffer
-	steps := regexp.MustCompile("^(Schedule|encode a plan|Apply a plan|Apply statuses|Diff|memory)$")
-	if err := micro.Run(ctx, micro.Config{Count: 1, Time: benchmarkTimes, Only: steps}, &out); err != nil {
-		return err
-	}
 	for _, m := range []struct {
-		metric, benchmark, unit string
-		per                     float64
+		metric, pkg, benchmark, unit string
+		per                          float64
 	}{
-		{"Schedule: allocations per placement", "BenchmarkSchedule/binpack/1x1000", "allocs/op", 1000},
+		{"Schedule: allocations per placement", "scheduler", "BenchmarkSchedule/binpack/1x1000", "allocs/op", 1000},
 		{"Schedule with constraints: allocations per placement",
-			"BenchmarkSchedule/constraints/1x1000", "allocs/op", 1000},
-		{"Apply: allocations per placement", "BenchmarkCommitPlan", "allocs/op", 1000},
-		{"Apply: allocations per status", "BenchmarkUpdateStatuses", "allocs/op", 1000},
-		{"Diff of 200 instances: allocations", "BenchmarkDiff", "allocs/op", 1},
-		{"log size per placement", "BenchmarkEncodePlan", "B/placement", 1},
-		{"state memory per allocation", "BenchmarkMemory", "B/allocation", 1},
+			"scheduler", "BenchmarkSchedule/constraints/1x1000", "allocs/op", 1000},
+		{"Apply: allocations per placement", "fsm", "BenchmarkCommitPlan", "allocs/op", 1000},
+		{"Apply: allocations per status", "fsm", "BenchmarkUpdateStatuses", "allocs/op", 1000},
+		{"Diff of 200 instances: allocations", "client/instance", "BenchmarkDiff", "allocs/op", 1},
+		{"log size per placement", "fsm", "BenchmarkEncodePlan", "B/placement", 1},
+		{"state memory per allocation", "fsm", "BenchmarkMemory", "B/allocation", 1},
 	} {
-		v, err := parseMetric(out.String(), m.benchmark, m.unit)
+		exactly := "^" + strings.ReplaceAll(m.benchmark, "/", "$/^") + "$"
+		out, err := exec.CommandContext(ctx, "go", "test", "-vet=off", "cube/"+m.pkg, "-run", "^$", "-bench", exactly,
+			"-benchmem", "-benchtime", benchmarkTimes).CombinedOutput()
+		if err != nil {
+			return fmt.Errorf("%s: %w\n%s", m.benchmark, err, out)
+		}
+		v, err := parseMetric(string(out), m.benchmark, m.unit)
 		if err != nil {
 			return err
 		}

@@ -37,7 +37,7 @@ func TestCheckLimits(t *testing.T) {
 	}
 	r := result.New("ci")
 	for _, b := range limits {
-		r.AtMost(b.Metric, b.AtMost, b.Unit, b.AtMost)
+		r.Add(b.Metric, b.AtMost, b.Unit)
 	}
 	if err := CheckLimits(r); err != nil {
 		t.Errorf("metrics at their limits: %v", err)
@@ -48,7 +48,7 @@ func TestCheckLimits(t *testing.T) {
 		if i == 1 {
 			v = 10 * b.AtMost
 		}
-		r.AtMost(b.Metric, v, b.Unit, b.AtMost)
+		r.Add(b.Metric, v, b.Unit)
 	}
 	err = CheckLimits(r)
 	if err == nil || !strings.Contains(err.Error(), "1 metrics") || !strings.Contains(err.Error(), limits[1].Metric) ||

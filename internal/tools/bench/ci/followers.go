@@ -28,7 +28,7 @@ func checkFollowers(ctx context.Context, cfg Config, metrics map[string]float64)
 			metrics[m.Name] = m.Value
 		}
 	}
-	// These values depend on timing, so they have no baseline. Latencies are allowed to reach ten times their target.
+	// These values depend on timing, so they have no baseline. The limits for latencies only catch a stall.
 	// Even without batching, a node needs only slightly more than one update per change.
 	for name, limit := range map[string]float64{
 		"healthy instance to edges, p99":       15000,

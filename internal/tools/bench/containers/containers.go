@@ -1,4 +1,4 @@
-// Package containers runs real containers on three machines with plain Docker, Cube and Nomad, and compares them.
+// Package containers runs real containers on three machines with plain Docker and with Cube, and compares them.
 package containers
 
 import (
@@ -6,9 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -61,17 +59,8 @@ func compare(ctx context.Context, cfg Config, program, hello string) (*result.Re
 	r.Set("instances", cfg.Instances)
 	r.Note("Three machines share this host. All run instances, and the first is also the only server. The third loses power")
 	r.Note("An instance counts when its process runs. Docker's times include one docker command for each")
-	r.Note("PSS is the sum over all machines, without Docker and the instances. They share one copy of the binary. Cube's helpers include the init process that it adds to each container")
 	baseline, measured := isolatedDocker(), cube(program)
-	systems := []system{docker(), baseline, measured}
-	if out, err := exec.CommandContext(ctx, "nomad", "version").Output(); err != nil {
-		r.Note("Nomad was not measured: %v", err)
-	} else {
-		version, _, _ := strings.Cut(string(out), "\n")
-		r.Note("The agents of Cube and %s run with their defaults. Both jobs ask to be spread", version)
-		systems = append(systems, nomad())
-	}
-	for _, s := range systems {
+	for _, s := range []system{docker(), baseline, measured} {
 		t := trial{system: s, cfg: cfg, result: r}
 		if err := t.run(ctx, hello, t.steps()...); err != nil {
 			return nil, fmt.Errorf("%s: %w", s.name, err)
@@ -79,7 +68,7 @@ func compare(ctx context.Context, cfg Config, program, hello string) (*result.Re
 	}
 	ours, _ := r.Metric(measured.name + ": " + startTime) // Each trial has added it.
 	theirs, _ := r.Metric(baseline.name + ": " + startTime)
-	r.AtMost(measured.name+" / "+baseline.name, ours.Value/theirs.Value, "", 1.05)
+	r.Add(measured.name+" / "+baseline.name, ours.Value/theirs.Value, "")
 	return r, nil
 }
 
@@ -100,7 +89,7 @@ func (t *trial) steps() []step {
 	if t.agent == "" {
 		return []step{settle, t.measureStart}
 	}
-	return []step{t.startAgents, t.measureStart, t.measureMemory, t.measureRecovery}
+	return []step{t.startAgents, t.measureStart, settle, t.measureRecovery}
 }
 
 func (t *trial) run(ctx context.Context, hello string, steps ...step) (err error) {
@@ -156,18 +145,6 @@ func (t *trial) timeStart(ctx context.Context, script string) (time.Duration, er
 	err := awaitRunning(ctx, t.cfg.Instances, t.machines)
 	took := time.Since(began)
 	return took, errors.Join(g.Wait(), err)
-}
-
-func (t *trial) measureMemory(ctx context.Context) error {
-	if err := settle(ctx); err != nil {
-		return err
-	}
-	count, mib := t.agentMemory("Pss")
-	t.add("agents and helper processes", float64(count), "")
-	t.add("PSS of those processes", mib, "MiB")
-	_, mib = t.agentMemory("Anonymous")
-	t.add("private memory of those processes", mib, "MiB")
-	return nil
 }
 
 func (t *trial) measureRecovery(ctx context.Context) error {

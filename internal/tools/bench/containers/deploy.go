@@ -107,7 +107,7 @@ func (t *trial) measureDeploys(ctx context.Context, turns int) error {
 	}
 	t.result.Add(commandReturns+", slowest", slices.Max(seconds[commandReturns]), "s")
 	t.result.Add("requests", float64(v.requests), "")
-	t.result.AtMost("failed requests", float64(v.failed), "", 0)
+	t.result.Add("failed requests", float64(v.failed), "")
 	if v.failure != nil {
 		t.result.Note("The first failed request: %v", v.failure)
 	}

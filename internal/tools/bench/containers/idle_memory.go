@@ -34,8 +34,7 @@ func (t *trial) measureIdleMemory(ctx context.Context) error {
 		if err := sleep(ctx, time.Second); err != nil {
 			return err
 		}
-		_, mib := t.agentMemory("Anonymous")
-		lowest = min(lowest, mib)
+		lowest = min(lowest, memory("Anonymous", processesExcept([]string{"bash", "sleep", "hello"}, t.machines...)))
 	}
 	t.result.Add(IdleMemory, lowest/float64(len(t.machines)), "MiB")
 	return nil

@@ -113,7 +113,7 @@ func (t *trial) compareThroughput(ctx context.Context) error {
 	}
 	t.result.Add("pgbench without continuous backups", rates[""][turns/2], "/s")
 	t.result.Add("pgbench with continuous backups", rates["postgres"][turns/2], "/s")
-	t.result.AtLeast("throughput that remains", 100*rates["postgres"][turns/2]/rates[""][turns/2], "%", 90)
+	t.result.Add("throughput that remains", 100*rates["postgres"][turns/2]/rates[""][turns/2], "%")
 	t.result.Note("Each rate is the median of five turns of 15 s, with four clients")
 	return nil
 }

@@ -45,33 +45,3 @@ func cube(program string) system {
 				}
 			}' | "$PROGRAM" run -`}
 }
-
-// nomad keeps the agent's defaults. The job asks for little disk, so that it also fits on a small host.
-func nomad() system {
-	return system{name: "Nomad", program: "nomad",
-		agent: `role="-server -bootstrap-expect 1"
-			[ $me = 1 ] || { retry "$PROGRAM" node status -address http://10.77.0.1:4646; role="-servers 10.77.0.1"; }
-			exec "$PROGRAM" agent -client $role -data-dir "$HOME/n$me"`,
-		ready: `ready() { [ $("$PROGRAM" node status | grep -c ' ready') = 3 ]; }; retry ready`,
-		submit: `echo 'job "web" {
-				group "web" {
-					count = '$COUNT'
-					spread { attribute = "${node.unique.id}" }
-					ephemeral_disk { size = 101 }
-					network {
-						port "http" { to = 8080 }
-					}
-					task "web" {
-						driver = "docker"
-						config {
-							image = "'$IMAGE'"
-							ports = ["http"]
-						}
-						resources {
-							cpu    = 25
-							memory = 32
-						}
-					}
-				}
-			}' | "$PROGRAM" job run -`}
-}

@@ -132,24 +132,30 @@ func awaitRunning(ctx context.Context, want int, machines []*machine.Machine) er
 	return nil
 }
 
-// agentMemory returns the number of processes that plain Docker would not have, and their sum of a field of smaps.
-func (b *testbed) agentMemory(field string) (count int, mib float64) {
-	plain := []string{"bash", "sleep", "hello", "dockerd", "docker-proxy", "containerd", "containerd-shim"}
-	for name, dirs := range processes(b.machines...) {
-		if slices.Contains(plain, name) {
-			continue
-		}
-		for _, dir := range dirs {
-			rollup, _ := os.ReadFile(dir + "/smaps_rollup") // empty if the process has just exited
-			_, rest, _ := strings.Cut(string(rollup), "\n"+field+":")
-			var kib float64
-			if _, err := fmt.Sscan(rest, &kib); err == nil {
-				count++
-				mib += kib / 1024
-			}
+// dockerPrograms are the names of the engine's processes.
+var dockerPrograms = []string{"dockerd", "docker-proxy", "containerd", "containerd-shim"}
+
+// memory returns the sum of a field of smaps over the processes with these /proc directories, in MiB.
+func memory(field string, dirs []string) (mib float64) {
+	for _, dir := range dirs {
+		rollup, _ := os.ReadFile(dir + "/smaps_rollup") // empty if the process has just exited
+		_, rest, _ := strings.Cut(string(rollup), "\n"+field+":")
+		var kib float64
+		if _, err := fmt.Sscan(rest, &kib); err == nil {
+			mib += kib / 1024
 		}
 	}
-	return count, mib
+	return mib
+}
+
+// processesExcept returns the /proc directories of the processes that are neither Docker's nor one of the others.
+func processesExcept(others []string, machines ...*machine.Machine) (found []string) {
+	for name, dirs := range processes(machines...) {
+		if !slices.Contains(dockerPrograms, name) && !slices.Contains(others, name) {
+			found = append(found, dirs...)
+		}
+	}
+	return found
 }
 
 func sleep(ctx context.Context, d time.Duration) error {

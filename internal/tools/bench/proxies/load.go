@@ -23,30 +23,16 @@ type load func(ctx context.Context, p *program, n int) error
 
 func h2load(scheme string, port int, args ...string) load {
 	return func(ctx context.Context, p *program, n int) error {
-		return runTool(ctx, fmt.Sprintf("status codes: %d 2xx", n), "h2load", append(args, "-n", strconv.Itoa(n),
-			"--connect-to", p.address(port), scheme+"://"+host+"/small")...)
+		out, err := exec.CommandContext(ctx, "h2load", append(args, "-n", strconv.Itoa(n),
+			"--connect-to", p.address(port), scheme+"://"+host+"/small")...).CombinedOutput()
+		if err != nil {
+			return fmt.Errorf("h2load: %w\n%s", err, out)
+		}
+		if !strings.Contains(string(out), fmt.Sprintf("status codes: %d 2xx", n)) {
+			return fmt.Errorf("some requests have failed:\n%s", out)
+		}
+		return nil
 	}
-}
-
-func transfer(ctx context.Context, p *program, n int) error {
-	return runTool(ctx, fmt.Sprintf("(%d) data", n<<20), "h2load", "--h1", "-c8", "-n", strconv.Itoa(n),
-		"http://"+p.address(tcpPort)+"/large")
-}
-
-func (b *testbed) dnsperf(ctx context.Context, p *program, n int) error {
-	return runTool(ctx, fmt.Sprintf("NOERROR %d ", n), "dnsperf", "-s", p.dns.Addr().String(),
-		"-p", fmt.Sprint(p.dns.Port()), "-d", b.path("queries"), "-n", strconv.Itoa(n), "-q", "64")
-}
-
-func runTool(ctx context.Context, want, tool string, args ...string) error {
-	out, err := exec.CommandContext(ctx, tool, args...).CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("%s: %w\n%s", tool, err, out)
-	}
-	if !strings.Contains(string(out), want) {
-		return fmt.Errorf("%s did not report %q:\n%s", tool, want, out)
-	}
-	return nil
 }
 
 func concurrently(operation func(*program) error) load {
@@ -72,20 +58,9 @@ func handshake(p *program) error {
 	return request(conn)
 }
 
-func connect(p *program) error {
-	conn, err := net.Dial("tcp", p.address(tcpPort))
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	return request(conn)
-}
-
-const halfHeader = "GET /small HTTP/1.1\r\nHost: " + host + "\r\n"
-
 func request(conn net.Conn) error {
 	_ = conn.SetDeadline(time.Now().Add(time.Minute))
-	if _, err := io.WriteString(conn, halfHeader+"\r\n"); err != nil {
+	if _, err := io.WriteString(conn, "GET /small HTTP/1.1\r\nHost: "+host+"\r\n\r\n"); err != nil {
 		return err
 	}
 	res, err := http.ReadResponse(bufio.NewReader(conn), nil)

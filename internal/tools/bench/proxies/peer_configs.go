@@ -1,8 +1,8 @@
 package proxies
 
 // The other proxies are configured to do the same work as the edge: they keep connections to the backend open, add
-// forwarding headers and write no access log. Each runs as a single process. nginx and HAProxy use one thread, which is
-// their cheapest setting.
+// forwarding headers and write no access log. Each runs as a single process. nginx uses one thread, which is its
+// cheapest setting.
 
 const nginxCommon = `
 daemon off;
@@ -16,13 +16,10 @@ http {
 `
 
 const backendConfig = `pid backend.pid;` + nginxCommon + `
-	sendfile on;
-	tcp_nopush on;
 	open_file_cache max=10;
 	server {
 		listen ` + backendIP + `:18080 backlog=4096;
-		location = /small { root .; sendfile off; }
-		location = /large { root .; }
+		location = /small { root .; }
 		location / { return 404; }
 	}
 }
@@ -49,32 +46,44 @@ const nginxConfig = `pid nginx.pid;` + nginxCommon + `
 }
 `
 
-const haproxyConfig = `
-global
-	nbthread 1
-	maxconn 4000
-defaults
-	timeout connect 5s
-	timeout client 60s
-	timeout server 60s
-listen web
-	mode http
-	bind ` + haproxyIP + `:18080
-	bind ` + haproxyIP + `:18443 ssl crt tls.pem alpn h2,http/1.1
-	option forwardfor
-	http-reuse always
-	server backend ` + backendIP + `:18080
-listen stream
-	mode tcp
-	bind ` + haproxyIP + `:18000
-	server backend ` + backendIP + `:18080
-`
-
-const coreDNSConfig = `
-.:18053 {
-	bind ` + coreDNSIP + `
-	hosts /dev/null {
-		10.83.0.2 ` + serviceDomain + `
+const caddyConfig = `{
+	admin off
+	persist_config off
+	storage file_system caddy
+	auto_https off
+	default_bind ` + caddyIP + `
+}
+(site) {
+	reverse_proxy ` + backendIP + `:18080 {
+		transport http {
+			keepalive_idle_conns_per_host 256
+		}
 	}
 }
+http://:18080 {
+	import site
+}
+https://:18443 {
+	tls tls.pem tls.pem
+	import site
+}
+`
+
+const traefikConfig = `
+global: {checkNewVersion: false, sendAnonymousUsage: false}
+serversTransport: {maxIdleConnsPerHost: 256}
+entryPoints:
+  http: {address: "` + traefikIP + `:18080"}
+  https: {address: "` + traefikIP + `:18443"}
+providers: {file: {filename: routes.yaml, watch: false}}
+`
+
+const traefikRoutes = `
+http:
+  routers:
+    http: {entryPoints: [http], rule: 'Host("` + host + `")', service: backend}
+    https: {entryPoints: [https], rule: 'Host("` + host + `")', service: backend, tls: {}}
+  services:
+    backend: {loadBalancer: {servers: [{url: "http://` + backendIP + `:18080"}]}}
+tls: {certificates: [{certFile: tls.pem, keyFile: tls.pem}]}
 `

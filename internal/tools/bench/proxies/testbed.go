@@ -8,6 +8,7 @@ import (
 	"crypto/rand"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -35,37 +36,34 @@ const (
 	backendIP = "127.0.173.10"
 	cubeIP    = "127.0.173.11"
 	nginxIP   = "127.0.173.12"
-	haproxyIP = "127.0.173.13"
-	coreDNSIP = "127.0.173.14"
+	caddyIP   = "127.0.173.13"
+	traefikIP = "127.0.173.14"
 
 	// The ports also appear in peer_configs.go.
 	httpPort  = 18080
 	httpsPort = 18443
-	tcpPort   = 18000
-	dnsPort   = 18053
 
-	host          = "bench.test"
-	service       = "web.bench"
-	serviceDomain = service + "." + api.Zone
+	host    = "bench.test"
+	service = "web.bench"
 )
 
 // program is a running proxy or server.
 type program struct {
 	name, ip string
 	pid      int
-	dns      netip.AddrPort
 }
 
 func (p *program) address(port int) string { return p.ip + ":" + strconv.Itoa(port) }
 
 // testbed runs the programs. All proxies forward to the same backend, which is a second nginx.
 type testbed struct {
-	cfg                           Config
-	dir                           string
-	cube, nginx, haproxy, coreDNS *program
-	peers                         map[string]*process.Process // by name
-	edgeLog                       string
-	cleanups                      []func()
+	cfg      Config
+	dir      string
+	cube     *program
+	proxies  []*program                  // all that are compared
+	peers    map[string]*process.Process // by name
+	edgeLog  string
+	cleanups []func()
 }
 
 func (b *testbed) path(name string) string { return filepath.Join(b.dir, name) }
@@ -105,43 +103,42 @@ func (b *testbed) start(ctx context.Context) (err error) {
 		return err
 	}
 	for name, content := range map[string]string{
-		"backend.conf": backendConfig, "nginx.conf": nginxConfig, "haproxy.cfg": haproxyConfig,
-		"Corefile": coreDNSConfig, "tls.pem": string(keyPair), "queries": serviceDomain + " A\n",
-		"small": strings.Repeat("x", 1<<10), "large": strings.Repeat("x", 1<<20),
+		"backend.conf": backendConfig, "nginx.conf": nginxConfig, "Caddyfile": caddyConfig,
+		"traefik.yaml": traefikConfig, "routes.yaml": traefikRoutes,
+		"tls.pem": string(keyPair), "small": strings.Repeat("x", 1<<10),
 	} {
 		if err := os.WriteFile(b.path(name), []byte(content), 0o600); err != nil {
 			return err
 		}
 	}
-	backend := &program{name: "backend", ip: backendIP}
-	b.nginx = &program{name: "nginx", ip: nginxIP}
-	b.haproxy = &program{name: "HAProxy", ip: haproxyIP}
-	b.coreDNS = &program{name: "CoreDNS", ip: coreDNSIP}
-	b.coreDNS.dns = netip.MustParseAddrPort(b.coreDNS.address(dnsPort))
-	if err := b.startPeer(ctx, backend, httpPort, "nginx", "-p", b.dir, "-c", "backend.conf"); err != nil {
+	if err := b.startPeer(ctx, &program{name: "backend", ip: backendIP},
+		"nginx", "-p", b.dir, "-c", "backend.conf"); err != nil {
 		return err
 	}
-	if err := b.startPeer(ctx, b.nginx, httpPort, "nginx", "-p", b.dir, "-c", "nginx.conf"); err != nil {
+	if err := b.startEdge(ctx, keyPair); err != nil {
 		return err
 	}
-	if err := b.startPeer(ctx, b.haproxy, httpPort, "haproxy", "-f", "haproxy.cfg"); err != nil {
-		return err
-	}
-	if err := b.startPeer(ctx, b.coreDNS, dnsPort, b.cfg.CoreDNS); err != nil {
-		return err
-	}
-	return b.startEdge(ctx, keyPair)
+	traefik, caddy := &program{name: "Traefik", ip: traefikIP}, &program{name: "Caddy", ip: caddyIP}
+	nginx := &program{name: "nginx", ip: nginxIP}
+	b.proxies = []*program{b.cube, traefik, caddy, nginx}
+	return errors.Join(
+		b.startPeer(ctx, traefik, "traefik", "--configfile", "traefik.yaml"),
+		b.startPeer(ctx, caddy, "caddy", "run"),
+		b.startPeer(ctx, nginx, "nginx", "-p", b.dir, "-c", "nginx.conf"))
 }
 
-func (b *testbed) startPeer(ctx context.Context, p *program, port int, binary string, args ...string) error {
-	path, err := exec.LookPath(binary)
-	if err != nil {
-		path, err = exec.LookPath("/usr/sbin/" + binary)
-		if err != nil {
-			return fmt.Errorf("%s is missing. Run .ci/bench-tools to install it", binary)
+// find returns the absolute path of a program.
+func (b *testbed) find(binary string) (string, error) {
+	for _, dir := range []string{"", "/usr/sbin", b.cfg.Tools} {
+		if path, err := exec.LookPath(filepath.Join(dir, binary)); err == nil {
+			return filepath.Abs(path)
 		}
 	}
-	path, err = filepath.Abs(path)
+	return "", fmt.Errorf("%s is missing. Run .ci/bench-tools to install it", binary)
+}
+
+func (b *testbed) startPeer(ctx context.Context, p *program, binary string, args ...string) error {
+	path, err := b.find(binary)
 	if err != nil {
 		return err
 	}
@@ -153,7 +150,7 @@ func (b *testbed) startPeer(ctx context.Context, p *program, port int, binary st
 	b.cleanups = append(b.cleanups, func() { _ = started.Kill() })
 	p.pid = started.PID()
 	b.peers[p.name] = started
-	if err := p.awaitPort(ctx, port, log); err != nil {
+	if err := p.awaitPort(ctx, httpPort, log); err != nil {
 		return cmp.Or(started.Died(), err)
 	}
 	return nil
@@ -179,12 +176,8 @@ func (b *testbed) startEdge(ctx context.Context, keyPair []byte) error {
 	running.Go(func() { supervisor.Run(ctx, func() bool { return false }) })
 	b.cleanups = append(b.cleanups, supervisor.Close, running.Wait, stop)
 	b.cube = &program{name: "Cube", ip: cubeIP}
-	bridge, err := supervisor.Bridge(ctx) // waits for the process
-	if err != nil {
+	if _, err := supervisor.Bridge(ctx); err != nil { // waits for the process
 		return err
-	}
-	if bridge != nil {
-		b.cube.dns = netip.AddrPortFrom(bridge.Gateway(), 53)
 	}
 	if err := supervisor.Apply(ctx, routingTable(keyPair)); err != nil {
 		return err
@@ -198,7 +191,7 @@ func (b *testbed) startEdge(ctx context.Context, keyPair []byte) error {
 		return err
 	}
 	b.edgeLog = supervisor.LogPath()
-	return b.cube.awaitPort(ctx, tcpPort, b.edgeLog)
+	return b.cube.awaitPort(ctx, httpPort, b.edgeLog)
 }
 
 func routingTable(keyPair []byte) *rpc.RoutingUpdate {
@@ -211,8 +204,7 @@ func routingTable(keyPair []byte) *rpc.RoutingUpdate {
 			// With TLS off, plain requests are not redirected, so one route serves both ports.
 			Routes: []model.IngressRoute{
 				{Service: service, Route: api.Route{Host: host, Port: "http", TLS: api.RouteTLSOff}},
-			},
-			Ports: []model.IngressPort{{Service: service, Expose: api.Expose{Listen: tcpPort, Port: "http"}}}},
+			}},
 		Certificates: &rpc.CertificateSet{Version: 1,
 			Certificates: []rpc.ServedCertificate{{Hosts: []string{host}, Chain: keyPair, Key: keyPair}}},
 	}

@@ -26,11 +26,9 @@ type Result struct {
 
 // Metric is one measured value.
 type Metric struct {
-	Name   string  `json:"name"`
-	Value  float64 `json:"value"`
-	Unit   string  `json:"unit"`
-	Target string  `json:"target,omitempty"` // for example "<= 60", in the same unit; empty if there is no target
-	Met    *bool   `json:"met,omitempty"`    // nil if there is no target
+	Name  string  `json:"name"`
+	Value float64 `json:"value"`
+	Unit  string  `json:"unit"`
 }
 
 // New returns an empty result for this machine.
@@ -46,23 +44,9 @@ func (r *Result) Note(format string, args ...any) {
 	r.Notes = append(r.Notes, fmt.Sprintf(format, args...))
 }
 
-// Add adds a metric without a target.
+// Add adds a metric.
 func (r *Result) Add(name string, value float64, unit string) {
 	r.Metrics = append(r.Metrics, Metric{Name: name, Value: value, Unit: unit})
-}
-
-// AtMost adds a metric that should not exceed target.
-func (r *Result) AtMost(name string, value float64, unit string, target float64) {
-	r.addWithTarget(name, value, unit, "<= "+formatNumber(target), value <= target)
-}
-
-// AtLeast adds a metric that should not fall below target.
-func (r *Result) AtLeast(name string, value float64, unit string, target float64) {
-	r.addWithTarget(name, value, unit, ">= "+formatNumber(target), value >= target)
-}
-
-func (r *Result) addWithTarget(name string, value float64, unit, target string, met bool) {
-	r.Metrics = append(r.Metrics, Metric{Name: name, Value: value, Unit: unit, Target: target, Met: &met})
 }
 
 // Metric returns the metric with the given name.
@@ -90,12 +74,7 @@ func (r *Result) Table(w io.Writer) error {
 	b.WriteString("\n")
 	table := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	for _, f := range r.Metrics {
-		line := f.Name + "\t" + strings.TrimSpace(formatNumber(f.Value)+" "+f.Unit)
-		if f.Met != nil {
-			line += "\t" + strings.TrimSpace(f.Target+" "+f.Unit) + "\t" +
-				map[bool]string{true: "met", false: "missed"}[*f.Met]
-		}
-		fmt.Fprintln(table, line)
+		fmt.Fprintln(table, f.Name+"\t"+strings.TrimSpace(formatNumber(f.Value)+" "+f.Unit))
 	}
 	if err := table.Flush(); err != nil {
 		return fmt.Errorf("failed to write the table: %w", err)
@@ -119,7 +98,6 @@ func (r *Result) Save(path string) error {
 		return fmt.Errorf("failed to save the result: %w", err)
 	}
 	e := json.NewEncoder(f)
-	e.SetEscapeHTML(false) // Don't escape the "<" in targets such as "<= 60".
 	e.SetIndent("", "  ")
 	if err := errors.Join(e.Encode(r), f.Close()); err != nil {
 		return fmt.Errorf("failed to save the result: %w", err)

@@ -14,9 +14,9 @@ func sample() *Result {
 	r.Set("nodes", 5000)
 	r.Set("jobs", 1000)
 	r.Add("placed", 47696.4, "/s")
-	r.AtMost("running after", 45.42, "s", 60)
-	r.AtMost("peak RSS of the leader", 1.75, "GiB", 1.5)
-	r.AtLeast("rate", 16700, "/s", 16700)
+	r.Add("running after", 45.42, "s")
+	r.Add("peak RSS of the leader", 1.75, "GiB")
+	r.Add("rate", 16700, "/s")
 	r.Add("elections", 0, "")
 	r.Add("small", 0.0234567, "ms")
 	r.Note("gossip is left out of %d nodes", 5000)
@@ -32,9 +32,9 @@ func TestTable(t *testing.T) {
 jobs 1000, nodes 5000
 
 placed                  47696 /s
-running after           45.4 s    <= 60 s      met
-peak RSS of the leader  1.75 GiB  <= 1.50 GiB  missed
-rate                    16700 /s  >= 16700 /s  met
+running after           45.4 s
+peak RSS of the leader  1.75 GiB
+rate                    16700 /s
 elections               0
 small                   0.0235 ms
 
@@ -78,9 +78,7 @@ func TestJSON(t *testing.T) {
     {
       "name": "running after",
       "value": 45.42,
-      "unit": "s",
-      "target": "<= 60",
-      "met": true
+      "unit": "s"
     }
   ],
   "notes": [
@@ -97,7 +95,7 @@ func TestJSON(t *testing.T) {
 }
 
 func TestMetric(t *testing.T) {
-	if f, ok := sample().Metric("rate"); !ok || f.Value != 16700 || !*f.Met {
+	if f, ok := sample().Metric("rate"); !ok || f.Value != 16700 {
 		t.Errorf("%+v, %v", f, ok)
 	}
 	if _, ok := sample().Metric("none"); ok {

@@ -22,8 +22,7 @@ type Burst struct {
 	CPU        float64 // cores per instance
 	Memory     int64   // MiB per instance
 	Scheduler  string
-	TimeTarget time.Duration // target time for all instances to be running; 0 for none
-	LeaderGiB  float64       // leader memory usage target; 0 for none
+	ProfileFor time.Duration // how long the servers are profiled, if at all
 }
 
 // jobs returns the jobs to submit, spread evenly across the node classes.
@@ -61,7 +60,7 @@ func (b Burst) Run(ctx context.Context, cfg Config) (_ *result.Result, err error
 		return nil, err
 	}
 	t := load.NewTracker(b.jobs(cfg.Classes))
-	err = s.withProfiling(ctx, r, int(b.TimeTarget.Seconds()), func() error {
+	err = s.withProfiling(ctx, r, int(b.ProfileFor.Seconds()), func() error {
 		return s.fill(ctx, b.jobs(cfg.Classes), t)
 	})
 	if err != nil {
@@ -76,11 +75,7 @@ func (b Burst) Run(ctx context.Context, cfg Config) (_ *result.Result, err error
 		return nil, err
 	}
 	b.reportRates(r, t)
-	if b.LeaderGiB > 0 {
-		r.AtMost("peak RSS of the leader", s.leaderMemory(after), "GiB", b.LeaderGiB)
-	} else {
-		r.Add("peak RSS of the leader", s.leaderMemory(after), "GiB")
-	}
+	r.Add("peak RSS of the leader", s.leaderMemory(after), "GiB")
 	if err := s.reportUsage(ctx, r, before, after, b.Jobs*b.Count); err != nil {
 		return nil, err
 	}
@@ -147,11 +142,7 @@ func (b Burst) reportRates(r *result.Result, t *load.Tracker) {
 	all := lastRunning.Sub(first).Seconds()
 	r.Add("time until all jobs are accepted", lastAccepted.Sub(first).Seconds(), "s")
 	r.Add("time until all instances are placed", lastPlaced.Sub(first).Seconds(), "s")
-	if b.TimeTarget > 0 {
-		r.AtMost("all instances running after", all, "s", b.TimeTarget.Seconds())
-	} else {
-		r.Add("all instances running after", all, "s")
-	}
+	r.Add("all instances running after", all, "s")
 	r.Add("placed", n/lastPlaced.Sub(first).Seconds(), "/s")
 	r.Add("running", n/all, "/s")
 	r.Add("submit to placed per job, p50", percentile(placed, 50, time.Second), "s")

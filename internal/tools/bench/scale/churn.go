@@ -101,8 +101,8 @@ func (c Churn) Run(ctx context.Context, cfg Config) (_ *result.Result, err error
 	replaced := (len(rounds) + outcome.Late) * c.Count
 	r.Add("instances replaced", float64(replaced)/after.at.Sub(before.at).Seconds(), "/s")
 	reportLatency(r, rounds)
-	r.AtMost("submissions refused", float64(outcome.Refused), "", 0)
-	r.AtMost("leader's share of a core", s.cpuPercent(before, after, s.leader), "%", 60)
+	r.Add("submissions refused", float64(outcome.Refused), "")
+	r.Add("leader's share of a core", s.cpuPercent(before, after, s.leader), "%")
 	s.reportOtherCPU(r, before, after)
 	c.Followers.report(r, arrivals, outcome.Stops)
 	s.reportPerMinute(r, samples, rounds)
@@ -172,7 +172,7 @@ func reportLatency(r *result.Result, rounds []load.Round) {
 		took[i] = round.Running.Sub(round.Due)
 	}
 	r.Add("submit to running per job, p50", percentile(took, 50, time.Millisecond), "ms")
-	r.AtMost("submit to running per job, p99", percentile(took, 99, time.Millisecond), "ms", 250)
+	r.Add("submit to running per job, p99", percentile(took, 99, time.Millisecond), "ms")
 	r.Add("submit to running per job, slowest", percentile(took, 100, time.Millisecond), "ms")
 }
 

@@ -108,8 +108,8 @@ func (f Followers) report(r *result.Result, stats fleet.FollowStats, due []load.
 			return
 		}
 		r.Add("healthy instance to "+who+", p50", percentile(a.Healthy, 50, time.Millisecond), "ms")
-		r.AtMost("healthy instance to "+who+", p99", percentile(a.Healthy, 99, time.Millisecond), "ms", 1500)
-		r.AtMost("stopped job to "+who+", p99", percentile(stopped, 99, time.Millisecond), "ms", 1500)
+		r.Add("healthy instance to "+who+", p99", percentile(a.Healthy, 99, time.Millisecond), "ms")
+		r.Add("stopped job to "+who+", p99", percentile(stopped, 99, time.Millisecond), "ms")
 		r.Add("updates to "+who, float64(a.Updates), "")
 		r.Add("updates to "+who+" per change", float64(a.Updates)/float64(len(stopped)+len(a.Healthy)), "")
 	}

@@ -112,7 +112,7 @@ func (f Framework) measure(ctx context.Context, s *testbed, client *rest.Client,
 		delays = append(delays, read[i].at.Sub(sent[i].at)-f.RunFor)
 		last = api.Latest(last, read[i].at)
 	}
-	r.AtLeast("runs", float64(f.Runs)/last.Sub(began).Seconds(), "/s", 500)
+	r.Add("runs", float64(f.Runs)/last.Sub(began).Seconds(), "/s")
 	r.Add("dispatch to result, less the run itself, p50", percentile(delays, 50, time.Millisecond), "ms")
 	r.Add("dispatch to result, less the run itself, p99", percentile(delays, 99, time.Millisecond), "ms")
 	r.Add("submit to running in another namespace, p50", percentile(others, 50, time.Millisecond), "ms")

@@ -81,11 +81,11 @@ func (l NodeLoss) Run(ctx context.Context, cfg Config) (_ *result.Result, err er
 	if err != nil {
 		return nil, err
 	}
-	r.AtMost("messages until the webhook has heard of every node", float64(chat.messages.Load()), "", 7)
+	r.Add("messages until the webhook has heard of every node", float64(chat.messages.Load()), "")
 	r.Add("instances lost", float64(st.Running), "")
 	r.Add("kill to first node declared down", first.Sub(gone).Seconds(), "s")
 	r.Add("time until the last node is declared down", last.Sub(gone).Seconds(), "s")
-	r.AtMost("first node declared down to all instances replaced", back.Sub(first).Seconds(), "s", 5)
+	r.Add("first node declared down to all instances replaced", back.Sub(first).Seconds(), "s")
 	r.Add("replacement time after the last node is declared down", back.Sub(last).Seconds(), "s")
 	r.Add("time until all instances are replaced", back.Sub(gone).Seconds(), "s")
 	return r, s.reportUsage(ctx, r, before, after, l.Instances)

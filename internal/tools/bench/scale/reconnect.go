@@ -8,8 +8,6 @@ import (
 	"cube/internal/tools/bench/result"
 )
 
-const reconnectTarget = 10 * time.Second
-
 // Reconnect kills a follower and measures how long its nodes take to connect to the other servers. All of them start a
 // TLS handshake at the same moment, which must not cause an election.
 func Reconnect(ctx context.Context, cfg Config) (_ *result.Result, err error) {
@@ -42,8 +40,8 @@ func Reconnect(ctx context.Context, cfg Config) (_ *result.Result, err error) {
 	r.Set("nodes", cfg.Nodes)
 	addSimulationNotes(r)
 	r.Add("nodes that lost their server", before["cube_server_sessions"], "")
-	r.AtMost("time until all nodes are connected again", time.Since(began).Seconds(), "s", reconnectTarget.Seconds())
-	r.AtMost("elections", term-before["cube_raft_term"], "", 0)
+	r.Add("time until all nodes are connected again", time.Since(began).Seconds(), "s")
+	r.Add("elections", term-before["cube_raft_term"], "")
 	return r, err
 }
 

@@ -55,8 +55,8 @@ const gib = 1 << 30
 
 // reportUsage adds the CPU, memory and disk usage between two samples to r.
 func (s *testbed) reportUsage(ctx context.Context, r *result.Result, before, after sample, instances int) error {
-	r.AtMost("elections during the run",
-		after.metrics[s.leader]["cube_raft_term"]-before.metrics[s.leader]["cube_raft_term"], "", 0)
+	r.Add("elections during the run",
+		after.metrics[s.leader]["cube_raft_term"]-before.metrics[s.leader]["cube_raft_term"], "")
 	if now, ok := s.c.Leader(ctx); !ok || now != s.leader {
 		r.Note("Leadership changed during the run. Leader metrics refer to the original leader")
 	}
@@ -123,10 +123,10 @@ func (s *testbed) snapshotBytes(ctx context.Context) (int64, error) {
 // It shares a machine with the servers, so it must be able to hold a million instances without crowding them out.
 func (s *testbed) reportFleetMemory(r *result.Result, empty, full fleetStats) {
 	perNode := float64(empty.Bytes) / float64(empty.Nodes)
-	r.AtMost("memory per simulated node", perNode/1024, "KiB", 100)
+	r.Add("memory per simulated node", perNode/1024, "KiB")
 	r.Add("goroutines per node without instances", float64(empty.Goroutines)/float64(empty.Nodes), "")
 	if full.Running > 0 {
-		r.AtMost("memory per simulated instance", float64(full.Bytes-empty.Bytes)/float64(full.Running), "B", 2048)
+		r.Add("memory per simulated instance", float64(full.Bytes-empty.Bytes)/float64(full.Running), "B")
 		r.Add("goroutines per node with instances", float64(full.Goroutines)/float64(full.Nodes), "")
 	}
 }

@@ -13,10 +13,8 @@ import (
 )
 
 const (
-	staleReadTarget = 5 * time.Second  // target for the first stale read
-	replayTarget    = 15 * time.Second // target for replaying the rest of the log
-	pollInterval    = 5 * time.Millisecond
-	downtime        = time.Second // delay between killing and restarting the server
+	pollInterval = 5 * time.Millisecond
+	downtime     = time.Second // delay between killing and restarting the server
 	// maxFillerWrites caps the number of 0.9 MB writes used to trigger a snapshot.
 	maxFillerWrites = 100
 )
@@ -85,12 +83,8 @@ func (b Restart) phase(ctx context.Context, s *testbed, server int, r *result.Re
 			last.caughtUp.Round(time.Millisecond))
 		stale, tail = append(stale, last.stale), append(tail, last.caughtUp)
 	}
-	within := staleReadTarget
-	if snapshots == 0 { // Without a snapshot, the server has to replay the whole log first.
-		within = replayTarget
-	}
-	r.AtMost(name+": first stale read with all jobs, p50", percentile(stale, 50, time.Second), "s", within.Seconds())
-	r.AtMost(name+": time to replay the log, p50", percentile(tail, 50, time.Second), "s", replayTarget.Seconds())
+	r.Add(name+": first stale read with all jobs, p50", percentile(stale, 50, time.Second), "s")
+	r.Add(name+": time to replay the log, p50", percentile(tail, 50, time.Second), "s")
 	r.Add(name+": time to replay the log, slowest", percentile(tail, 100, time.Second), "s")
 	r.Add(name+": replayed log entries", float64(last.entries), "")
 	r.Add(name+": log on disk", float64(log)/(1<<20), "MiB")

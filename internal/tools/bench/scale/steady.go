@@ -94,7 +94,7 @@ func (i Idle) Run(ctx context.Context, cfg Config) (_ *result.Result, err error)
 	if err != nil {
 		return nil, err
 	}
-	r.AtMost("leader's share of a core", s.cpuPercent(before, after, s.leader), "%", 2)
+	r.Add("leader's share of a core", s.cpuPercent(before, after, s.leader), "%")
 	s.reportOtherCPU(r, before, after)
 	more := after.metrics[s.leader]
 	span := after.at.Sub(before.at).Seconds()

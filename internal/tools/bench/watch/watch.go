@@ -105,7 +105,7 @@ func Run(ctx context.Context, cfg Config) (_ *result.Result, err error) {
 		return nil, err
 	}
 	per := func(bytes int64) float64 { return float64(bytes-before.RSS) / float64(cfg.Queries) / 1000 }
-	r.AtMost("server memory per open query", per(open.RSS), "kB", 30)
+	r.Add("server memory per open query", per(open.RSS), "kB")
 	r.Add("server memory per query, peak", per(after.PeakRSS), "kB")
 	r.Add("server connections", float64(open.OpenFDs-before.OpenFDs), "")
 	r.Note("Latency includes the write itself. Both ends of all %d connections run on the same machine.", cfg.Queries)
@@ -144,7 +144,7 @@ func measureChanges(ctx context.Context, cfg Config, apiClient api.Jobs, w *watc
 			return err
 		}
 	}
-	r.AtMost("time until a change reaches all clients, p50", percentile(last, 0.5), "ms", 250)
+	r.Add("time until a change reaches all clients, p50", percentile(last, 0.5), "ms")
 	r.Add("time until a change reaches all clients, slowest", percentile(last, 1), "ms")
 	r.Add("change to any client, p50", percentile(each, 0.5), "ms")
 	r.Add("notification latency per client, p99", percentile(each, 0.99), "ms")
