@@ -38,7 +38,7 @@ func (c *reconciler) rank(r *request) *ranking {
 	algorithm := cmp.Or(c.job.Scheduler, c.options.Algorithm, api.DefaultAlgorithm)
 	static := slices.ContainsFunc(r.task.Ports, func(p api.Port) bool { return p.Static != 0 })
 	dependsOnOtherNodes := len(r.task.Spreads) > 0 || algorithm == api.AlgorithmRoundRobin
-	if dependsOnOtherNodes || static || r.narrowed {
+	if dependsOnOtherNodes || static || r.narrowed || len(r.bound.claims) > 0 {
 		// Cached ratings don't apply here, because node scores depend on other nodes, static ports or the job.
 		return k
 	}

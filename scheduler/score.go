@@ -35,7 +35,7 @@ func (c *reconciler) algorithmName() string {
 func (c *reconciler) base(r *request) scoring {
 	switch c.algorithmName() {
 	case api.AlgorithmSpread:
-		return r.spreadOut
+		return r.preferDataHome(r.spreadOut)
 	case api.AlgorithmEPVM:
 		return r.marginalCost()
 	case api.AlgorithmGreedy:
@@ -74,6 +74,21 @@ func (r *request) spreadOut(node int) float64 {
 	others := min(v.counts.job[node]-own, 15)
 	// The factors keep each term below one step of the term before it, so that it only breaks ties.
 	return -float64(own) - (float64(others)+r.fullWithoutLeaving(node)*0.999)/16
+}
+
+// preferDataHome gives the node with the job's other data the best score that spreadOut has for as many instances. A
+// volume's instances wait for its machine, so with volumes on three machines, the death of any would stop the app.
+func (r *request) preferDataHome(spread scoring) scoring {
+	home := r.dataHome()
+	if home < 0 {
+		return spread
+	}
+	return func(node int) float64 {
+		if node == home {
+			return stayBonus - float64(r.view.counts.task[node])
+		}
+		return spread(node)
+	}
 }
 
 // stayBonus only decides between nodes that are equally full.

@@ -125,6 +125,45 @@ func (r *request) linkedBindings(slot uint32) []api.VolumeBinding {
 	return nil
 }
 
+// dataHome returns the node that has another task's volume, if this task's volume should be created there too, or -1.
+// The node must have room for all instances that could end up tied to it, and for one more of each during an update.
+// Tasks with the same image stay apart, because they may be replicas.
+func (r *request) dataHome() int {
+	if r.job.Type != api.JobService || len(soleVolumes(r.job, r.task)) == 0 {
+		return -1
+	}
+	home, need := -1, api.Resources{}
+	for _, t := range r.job.Tasks {
+		volumes := soleVolumes(r.job, t)
+		if len(volumes) == 0 {
+			continue
+		}
+		for range t.Count + 1 {
+			need = need.Add(t.Reserved())
+		}
+		if t.Name == r.task.Name {
+			continue
+		}
+		if api.SameImage(t.Image, r.task.Image) && volumes[0].Access == api.AccessSingleWriter {
+			return -1
+		}
+		if b, ok := r.view.locate(volumes[0].Source); ok && home < 0 {
+			home = r.view.ordinal(b.NodeID)
+		}
+	}
+	if home < 0 || home >= len(r.view.nodes) || !need.Fits(r.view.free[home]) {
+		return -1
+	}
+	return home
+}
+
+// soleVolumes returns the task's own volumes of which there is one for all of its instances.
+func soleVolumes(j *api.Job, t *api.Task) []api.VolumeRequest {
+	return slices.DeleteFunc(j.BoundClaims(t), func(r api.VolumeRequest) bool {
+		return r.Kind != api.VolumeOwn || (r.ForEachSlot() && t.Count > 1)
+	})
+}
+
 // refusedVolume returns one of a slot's own volumes that it must not start on, or the zero Volume.
 func (r *request) refusedVolume(slot uint32) *api.Volume {
 	for _, claim := range r.job.BoundClaims(r.task.ForSlot(slot)) {
