@@ -29,7 +29,7 @@ func cubeBinary(t *testing.T) string {
 }
 
 const (
-	classicStore    = `exec dockerd --host=$DOCKER_HOST`
+	defaultStore    = `exec dockerd --host=$DOCKER_HOST`
 	containerdStore = `echo '{"features": {"containerd-snapshotter": true}}' >/etc/containerd.json
 		exec dockerd --host=$DOCKER_HOST --config-file=/etc/containerd.json`
 	// As with the package podman-docker, the docker command runs Podman.
@@ -40,14 +40,14 @@ const (
 // engines is ordered so that archives cross from one kind of store to another: each engine runs the images that the
 // previous engine has saved.
 var engines = []engine{
-	{name: "docker-20.10", release: "bookworm", start: classicStore, reports: `^20\.10\..* overlay2$`},
+	{name: "docker-20.10", release: "bookworm", start: defaultStore, reports: `^20\.10\..* overlay2$`},
 	{name: "docker-26-containerd", release: "trixie", start: containerdStore, reports: `^26\..* overlayfs$`},
-	{name: "docker-26", release: "trixie", start: classicStore, reports: `^26\..* overlay2$`},
+	{name: "docker-26", release: "trixie", start: defaultStore, reports: `^26\..* overlay2$`},
 	{name: "podman-5.4", release: "trixie", start: podman, reports: `^5\.4\..* overlay$`},
-	{name: "docker-28", release: "forky", start: classicStore, reports: `^28\..* overlay2$`},
-	// Docker 29.0 uses this store by default, and rejects clients that use an older API version.
-	{name: "docker-28-containerd", release: "forky", start: "export DOCKER_MIN_API_VERSION=1.44\n" + containerdStore,
-		reports: `^28\..* overlayfs$`},
+	{name: "docker-28", release: "forky", start: defaultStore, reports: `^28\..* overlay2$`},
+	{name: "docker-28-containerd", release: "forky", start: containerdStore, reports: `^28\..* overlayfs$`},
+	{name: "docker-29", release: "forky", start: "PATH=/built/docker-29:$PATH\n" + defaultStore,
+		reports: `^29\..* overlayfs$`},
 	{name: "podman-5.8", release: "forky", start: podman, reports: `^5\.8\..* overlay$`},
 }
 

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -61,6 +62,7 @@ func boot(t *testing.T, e engine, shared string) *machine {
 		"--security-opt=systempaths=unconfined", "--cgroupns=private", "--tmpfs=/run:exec",
 		"--volume=/var/lib/docker", "--volume=/var/lib/containers", "--volume="+shared+":/shared",
 		"--volume="+cubeBinary(t)+":/usr/local/bin/cube:ro", "--workdir=/src",
+		"--volume="+filepath.Dir(cubeBinary(t))+":/built:ro",
 		"--env=DOCKER_HOST=unix:///shared"+socket,
 		"cube/engine-machine:"+e.release, "sh", "-ec", nestCgroups+e.start)
 	if err != nil {
