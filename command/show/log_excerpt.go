@@ -17,8 +17,8 @@ var (
 		`abort(ed|ing)?|fail(ed|ure)?|cannot|can't|could not|unable to|denied|refused|not found|no such|` +
 		`does not exist|invalid|missing|required|caused by)\b`)
 	// stackFrame matches a line of a stack trace of JavaScript, Java, .NET, Python, Ruby, PHP, Go or Rust.
-	stackFrame = regexp.MustCompile(`^\s+(at |from |File "|\.\.\. \d+ |\d+: |/\S+:\d+)|^#\d+ |^\S+:\d+:in |` +
-		`^(goroutine \d+|created by )|^[\w./*()\[\]-]+\(.*\)$`)
+	stackFrame = regexp.MustCompile(`^\s+(at |from |File "|\.\.\. \d+ |\d+: |/\S+:\d+)|^#\d+ |` +
+		`^\S+:\d+:in .*'$|^(goroutine \d+|created by )|^[\w./*()\[\]-]+\(.*\)$`)
 	digits = regexp.MustCompile(`\d+`)
 )
 

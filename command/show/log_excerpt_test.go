@@ -29,6 +29,8 @@ func TestExcerptHasTheProgramsError(t *testing.T) {
 			"Caused by: java.net.ConnectException: Connection refused", repeated(60, "\tat org.C.d(C.java:%d)")},
 		"Ruby, without a word for it": {"", "undefined method `name' for nil",
 			repeated(80, "/app/lib/a.rb:%d:in `call'") + "Tasks: TOP => db:migrate\n"},
+		"Ruby, with the place in the same line": {"", "/app/db.rb:171:in `exec': no table (PG::UndefinedTable)",
+			repeated(60, "\tfrom /app/lib/a.rb:%d:in `call'")},
 		"before a clean shutdown": {repeated(50, "GET /%d 200"), "FATAL: password authentication failed",
 			repeated(50, "closing connection %d")},
 		"only the last line": {repeated(50, "step %d"), "port 80 is taken", ""},
