@@ -102,6 +102,11 @@ func (s *state) makeSafe(j *RevertedJob, plan *RevertPlan) api.Reason {
 	case s.LacksImage(j.Target):
 		return reason.RevertNoImage.New()
 	}
+	for _, t := range j.Target.KeepCounts(j.Current).Tasks {
+		if hosts := servedHosts(j.Current, j.Current.Task(t.Name)); t.Count == 0 && len(hosts) > 0 {
+			return reason.RevertOffline.New(hosts[0])
+		}
+	}
 	// If only secrets differ, the new password has caused the failure, so it must not be kept.
 	if !api.SameExceptSecrets(j.Current, j.Target) {
 		j.Target, j.KeptSecrets = s.WithDataPasswords(j.Target)

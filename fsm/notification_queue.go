@@ -145,7 +145,7 @@ func (s *state) queueOfflineSites(before, after *api.Job) {
 
 // servedHosts returns the hosts whose visitors should reach an instance of the task, which may be nil.
 func servedHosts(j *api.Job, t *api.Task) (hosts []string) {
-	if t == nil || j.Stopped || j.CountOf(t) == 0 {
+	if t == nil || j.Stopped || t.Count == 0 { // Unlike CountOf, this doesn't wait for a release step.
 		return nil
 	}
 	for _, r := range t.Routes {

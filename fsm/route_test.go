@@ -136,6 +136,19 @@ func TestRouteTakenBeforeAutoRevert(t *testing.T) {
 	equal(t, "explained", reason.Has(d.Reason, reason.RevertRouteLost), true)
 }
 
+func TestAutoRevertTakesNoSiteOffline(t *testing.T) {
+	c := newCluster(t)
+	c.ok(submitRouted("web", "a.test"))
+	c.judge(model.StepSucceed, "")
+	c.ok(&ScaleJob{Name: "web", Count: 0})
+	next := submitRouted("web", "a.test")
+	next.Jobs[0].Tasks[0].Update.AutoRevert = true
+	c.ok(next)
+	d := c.judge(model.StepFail, "web[0] failed")
+	equal(t, "status", d.Status, api.DeploymentFailed)
+	equal(t, "explained", reason.Has(d.Reason, reason.RevertOffline), true)
+}
+
 func TestHostIsKeptUntilADeploymentSucceeds(t *testing.T) {
 	c := newCluster(t)
 	c.ok(submitRouted("web", "a.test"))

@@ -64,6 +64,7 @@ const (
 	RevertForbidden = Plain("revert-forbidden")                  // the submitter may not run the stable version
 	RevertOpensPath = Args2[string, string]("revert-opens-path") // the restricted route, job
 	OnlyRestricted  = Plain("only-restricted")
+	RevertOffline   = Args1[string]("revert-offline")    // host
 	RevertRouteLost = Args1[string]("revert-route-lost") // the route or port that is no longer available
 	RevertNoImage   = Plain("revert-no-image")           // the stable version has given up its image
 	NoStableVersion = Plain("no-stable-version")         // there is no stable version to revert to

@@ -53,6 +53,7 @@ var clusterTexts = map[reason.Kind]string{
 	reason.RevertForbidden: "not rolled back: the submitter is not allowed to run the stable version, or it would open a database's port",
 	reason.RevertOpensPath: "not rolled back: {1} would lose its restrictions. To do it, run 'cube task revert {2}'",
 	reason.OnlyRestricted:  "not rolled back: only restrictions of routes have changed, and a rollback keeps those",
+	reason.RevertOffline:   "not rolled back: the stable version has no instances for {1}",
 	reason.RevertRouteLost: "not rolled back: the stable version uses {1}, which is no longer available",
 	reason.RevertNoImage:   "not rolled back: the image of the stable version was removed to make room",
 	reason.NoStableVersion: "not rolled back: there is no stable version",

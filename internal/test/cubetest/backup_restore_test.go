@@ -265,6 +265,8 @@ func TestStateIsBackedUpForNewVolumesAndPasswords(t *testing.T) {
 			o.must("secret set -accept-loss orders/password password")
 			wantNewInterim()
 		}
+		o.Submit(fakeTask("report"))
+		wantNewInterim()
 		o.must("operator backup now")
 		if got := backups(); slices.Contains(got, interim) {
 			o.t.Errorf("the interim backup is still among %q", got)

@@ -3,19 +3,21 @@ package backup
 import (
 	"slices"
 
+	"cube/api"
 	"cube/fsm"
 )
 
 // dataNeeds lists the parts of the state that the backups of volumes depend on. With an older state, a restored job
-// would return to its previous volume, or be locked out of its database. So a new need triggers an interim backup of
-// the state. The next backup replaces the interim one, so frequent deployments can't push out the scheduled backups.
+// would return to its previous volume, be locked out of its database, or run old code on new data. So a new need
+// triggers an interim backup of the state. The next backup replaces the interim one, so frequent deployments can't push
+// out the scheduled backups.
 type dataNeeds map[dataNeed]bool
 
-// dataNeed is either a volume that is in use, or a version of a database's password.
+// dataNeed is a volume that is in use, a version of a database's password, or a deployed version of a job.
 type dataNeed struct {
-	volumeID string
-	secret   string
-	version  uint64
+	volumeID    string
+	secret, job string
+	version     uint64
 }
 
 func dataNeedsOf(state *fsm.Snapshot) dataNeeds {
@@ -31,7 +33,30 @@ func dataNeedsOf(state *fsm.Snapshot) dataNeeds {
 			}
 		}
 	}
+	if len(needs) > 0 {
+		needs.addVersions(state)
+	}
 	return needs
+}
+
+// addVersions adds the versions that have been deployed, except in a large cluster. There, some job changes every
+// minute, and a backup is costly.
+func (needs dataNeeds) addVersions(state *fsm.Snapshot) {
+	const maxInstances = 1000
+	var deployed []dataNeed
+	instances := 0
+	for j := range state.Jobs() {
+		instances += 1 + state.Summary(j.Name).Desired
+		if instances > maxInstances {
+			return
+		}
+		if (j.Stable || j.Launches()) && !api.IsPreview(j.Namespace()) {
+			deployed = append(deployed, dataNeed{job: j.Name, version: j.Version})
+		}
+	}
+	for _, need := range deployed {
+		needs[need] = true
+	}
 }
 
 // needsInterim reports whether the state has a need that the latest backup lacks. It returns false while backups fail,
