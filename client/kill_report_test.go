@@ -86,6 +86,13 @@ func TestPowerLossIsReportedAfterTheRestart(t *testing.T) {
 		w.up()
 		w.after(time.Minute)
 		w.wantMessage(id, 1, api.PhaseRunning, "killed when the node rebooted without warning or lost power")
+
+		w.after(time.Minute)
+		w.engine.Kill(id, driver.Exit{Code: 3})
+		w.after(time.Minute)
+		if st := w.wantPhase(id, 2, api.PhaseRunning); reason.Has(st.Message, reason.Killed) {
+			t.Errorf("a later crash is blamed on the power loss: %q", st.Message)
+		}
 	})
 }
 

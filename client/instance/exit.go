@@ -64,6 +64,9 @@ func (a *State) afterFailure(x driver.Exit, why api.Reason, p *Policy, now time.
 	if a.Status.StartedAt > 0 {
 		uptime = x.FinishedAt.Sub(time.UnixMilli(a.Status.StartedAt))
 	}
+	if uptime >= shortRun && a.Kills.endedEarlierRun() {
+		a.forgetKills() // It would read as the cause of this exit.
+	}
 	if final && !a.mayHaveStartedTooEarly(p, uptime) {
 		a.finish(api.PhaseFailed, why)
 		return

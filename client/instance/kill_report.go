@@ -1,6 +1,7 @@
 package instance
 
 import (
+	"slices"
 	"time"
 
 	"cube/api"
@@ -32,6 +33,13 @@ func (k killReport) appendTo(message api.Reason) api.Reason {
 		message = reason.Without(message, reason.Killed)
 	}
 	return reason.Join(reason.Limit(message, api.MaxStatusMessage-len(report)), report)
+}
+
+// endedEarlierRun reports whether the kill came from a stop of the node or its engine, which no program survives.
+func (k killReport) endedEarlierRun() bool {
+	return slices.ContainsFunc(
+		[]reason.Plain{reason.Rebooted, reason.NodeShutdown, reason.EngineStopped, reason.EngineDied},
+		func(stop reason.Plain) bool { return k.Cause == stop.New() })
 }
 
 func (a *State) recordKill(cause api.Reason, now time.Time) {

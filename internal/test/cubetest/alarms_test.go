@@ -303,6 +303,30 @@ func (c *Cluster) drainForReboot(a *Agent) {
 	time.Sleep(2 * time.Minute)
 }
 
+func TestRebootDoesNotMakeALaterOutageLookWorse(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := New(t, 1, 2)
+		app, database := c.Clients[0], c.Clients[1]
+		c.makeEdge(app)
+		c.NodesReady(2, time.Minute)
+		c.Submit(fmt.Sprintf("job \"shop\" {\n%s\n%s}",
+			routedTask("web", 1, tiny+"\n"+writesToVolume+"\ndepends_on \"db\" {}\n"+onNode(app.Name)),
+			fakeTask("db", tiny, onNode(database.Name))))
+		time.Sleep(time.Minute)
+		chat := c.onCall()
+		c.drainForReboot(app)
+		app.powerOff()
+		time.Sleep(15 * time.Second)
+		app.boots++
+		app.powerOn()
+		time.Sleep(20 * time.Second)
+		database.powerOff()
+		if text := chat.accepts("ops", time.Minute, "Error: n2")[0].Text; !strings.Contains(text, "depends on") {
+			t.Errorf("the message is:\n%s", text)
+		}
+	})
+}
+
 func TestOrdinaryHourIsSilent(t *testing.T) {
 	tier.Slow(t)
 	for _, machines := range []int{1, 3} {

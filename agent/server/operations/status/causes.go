@@ -379,6 +379,10 @@ func (c *causes) addSite(lists map[*api.Problem]*wording.Sites, site api.RouteCl
 		lists[root] = cmp.Or(lists[root], &wording.Sites{})
 		return lists[root]
 	}
+	outage := c.lastEdge
+	if outage == nil && c.stopsInstances(c.outageOf(site.Job, site.Task)) {
+		outage = c.siteOutageOf(site.Job, site.Task, time.Time{})
+	}
 	failures := c.RouteFailures(site.Job)
 	i := slices.IndexFunc(failures, func(f api.RouteFailure) bool { return f.Route == site.Name })
 	if i >= 0 && reported != nil {
@@ -388,8 +392,8 @@ func (c *causes) addSite(lists map[*api.Problem]*wording.Sites, site api.RouteCl
 		} else {
 			l.Failing = append(l.Failing, site.Name)
 		}
-	} else if p := cmp.Or(c.lastEdge, c.siteOutageOf(site.Job, site.Task, time.Time{})); c.stopsInstances(p) {
-		l := listsOf(p)
+	} else if c.stopsInstances(outage) {
+		l := listsOf(outage)
 		l.Down = append(l.Down, site.Name)
 	} else if p := c.dependencyOf(site.Job, site.Task); c.stopsInstances(p) {
 		l := listsOf(p)
