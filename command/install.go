@@ -222,7 +222,7 @@ func (o *installation) finish(ctx context.Context, cluster api.Cluster) error {
 		next = "To deploy an app, run 'cube task init' and 'cube run' in its directory."
 	}
 	o.s.PrintAdvice(fmt.Sprintf("The cluster has %s and %s ready. %s", cli.CountOf(status.Healthy, "server"),
-		cli.CountOf(status.Nodes.Ready, "node"), next))
+		cli.CountOf(max(status.Nodes.Ready-status.Nodes.Disconnected, 0), "node"), next))
 	return nil
 }
 

@@ -45,6 +45,10 @@ func (r *restoreFlags) prepare(s *cli.Session) (api.Cluster, error) {
 // restoreAndResume restores the backup. Unless -hold is set, it then waits for the nodes and asks whether to resume.
 func (r *restoreFlags) restoreAndResume(ctx context.Context, s *cli.Session, c api.Cluster, from *restoreSource) error {
 	if err := r.restore(ctx, s, c, from); err != nil {
+		// The new state can end this login's connections before the answer is out.
+		if _, after := c.WhoAmI(ctx); refusesLogin(after) && !refusesLogin(err) {
+			return errLoginReplaced
+		}
 		return err
 	}
 	if r.hold {
@@ -53,13 +57,19 @@ func (r *restoreFlags) restoreAndResume(ctx context.Context, s *cli.Session, c a
 	}
 	resume := resumption{yes: r.yes}
 	if err := resume.run(ctx, s, c); err != nil {
-		if code := api.CodeOf(err); code == api.CodeUnauthenticated || code == api.CodeForbidden {
-			return errors.New("the cluster is on hold, and the backup has replaced your login. To log in again, run 'cube install USER@MACHINE' with the new machine, and then 'cube operator resume'")
+		if refusesLogin(err) {
+			return errLoginReplaced
 		}
 		s.Print(stillHeld + "\n")
 		return cli.Failed(err, "resuming the cluster")
 	}
 	return nil
+}
+
+var errLoginReplaced = errors.New("the backup is restored, and has replaced your login, so the cluster stays on hold. To log in again, run 'cube install USER@MACHINE' with the new machine, and then 'cube operator resume'")
+
+func refusesLogin(err error) bool {
+	return api.CodeOf(err) == api.CodeUnauthenticated || api.CodeOf(err) == api.CodeForbidden
 }
 
 // confirmRestore asks before a restore replaces a state that is on hold. It also refuses a script that has neither -yes

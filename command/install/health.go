@@ -20,6 +20,8 @@ const (
 	healthInterval = 500 * time.Millisecond
 )
 
+const ifRemoved = "If it was removed, as by 'cube node recover', press Ctrl-C, run 'cube uninstall -force' there, and then this command again"
+
 // final marks a failure that won't pass.
 type final struct{ error }
 
@@ -124,7 +126,7 @@ func (in *Installer) checkServer(ctx context.Context, m *Machine) error {
 	i := slices.IndexFunc(status.Servers, func(s api.ServerStatus) bool { return s.ID == m.ServerID })
 	switch {
 	case i < 0:
-		return errors.New("the leader has not added its server")
+		return errors.New("the cluster doesn't know its server. " + ifRemoved)
 	case !status.Servers[i].Healthy:
 		return errors.New("its server is unhealthy: " + cmp.Or(status.Servers[i].Trouble, "it knows no leader"))
 	case !status.Servers[i].Voter && status.Voters < wantedServers && len(status.Servers) >= wantedServers:
@@ -139,7 +141,7 @@ func (in *Installer) checkNode(ctx context.Context, m *Machine) error {
 	}
 	n, _, err := in.cluster.Node(ctx, m.NodeID, api.Query{})
 	if api.CodeOf(err) == api.CodeNotFound {
-		return errors.New("the cluster doesn't know its node. If it was removed, run 'cube uninstall' there, and add it anew")
+		return errors.New("the cluster doesn't know its node. " + ifRemoved)
 	}
 	if err != nil {
 		return err
