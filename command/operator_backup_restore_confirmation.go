@@ -45,8 +45,11 @@ func (r *restoreFlags) prepare(s *cli.Session) (api.Cluster, error) {
 // restoreAndResume restores the backup. Unless -hold is set, it then waits for the nodes and asks whether to resume.
 func (r *restoreFlags) restoreAndResume(ctx context.Context, s *cli.Session, c api.Cluster, from *restoreSource) error {
 	if err := r.restore(ctx, s, c, from); err != nil {
+		if api.CodeOf(err) != api.CodeUnknown {
+			return err
+		}
 		// The new state can end this login's connections before the answer is out.
-		if _, after := c.WhoAmI(ctx); refusesLogin(after) && !refusesLogin(err) {
+		if _, after := c.WhoAmI(ctx); refusesLogin(after) {
 			return errLoginReplaced
 		}
 		return err

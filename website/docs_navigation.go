@@ -65,7 +65,7 @@ func navigation() []group {
 		}},
 		{Title: "Internals", folder: "internals", entries: []entry{
 			{"architecture", "Architecture", "How the code is organized."},
-			{"performance", "Performance", "Benchmarks and server sizes."},
+			{"performance", "Performance", "Deployment and recovery times, what Cube costs, and how far it scales."},
 			{"releasing", "Release checklist", "How maintainers build and check a release."},
 		}},
 	}

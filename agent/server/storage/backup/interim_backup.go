@@ -13,11 +13,11 @@ import (
 // out the scheduled backups.
 type dataNeeds map[dataNeed]bool
 
-// dataNeed is a volume that is in use, a version of a database's password, or a deployed version of a job.
+// dataNeed is the node of a volume in use, a version of a database's password, or a deployed version of a job.
 type dataNeed struct {
-	volumeID    string
-	secret, job string
-	version     uint64
+	volumeID, nodeID string
+	secret, job      string
+	version          uint64
 }
 
 func dataNeedsOf(state *fsm.Snapshot) dataNeeds {
@@ -26,7 +26,7 @@ func dataNeedsOf(state *fsm.Snapshot) dataNeeds {
 		if !b.Use.BackedUp || b.Use.Unused {
 			continue
 		}
-		needs[dataNeed{volumeID: b.VolumeID}] = true
+		needs[dataNeed{volumeID: b.VolumeID, nodeID: b.NodeID}] = true
 		for _, name := range b.Use.Passwords {
 			if secret, err := state.Secret(name); err == nil {
 				needs[dataNeed{secret: name, version: secret.Last}] = true

@@ -175,6 +175,9 @@ func (w *trafficWatch) check(ctx context.Context) (active bool) {
 // updateTrials stores which tasks keep an old instance, and reports whether any does. A site without steady traffic
 // keeps none, so its rollout isn't delayed.
 func (w *trafficWatch) updateTrials(s *fsm.Snapshot, d *model.Deployment, f findings, now time.Time) bool {
+	if len(f.trials)+len(d.OnTrial) == 0 {
+		return false
+	}
 	var onTrial []string
 	for _, t := range Assess(s, d, now).Tasks {
 		if t.Healthy > 0 && w.servesSince[t.Task].IsZero() {
