@@ -103,7 +103,7 @@ func TestPortHolderAfterRestore(t *testing.T) {
 	holder := f.runPinned(node)
 	f.rebuildFrom(snapshot)
 	f.comesToSay(generous, "", "task", "run", "-detach", pinnedPortTask(t, "other", node))
-	f.comesToSay(generous, "1 of 1 instances healthy", "task", "status", "other")
+	f.agree("other", 1, generous)
 	if running := docker(t, "ps", "--format={{.Names}}"); strings.Contains(running, holder) {
 		t.Errorf("%s is still running:\n%s", holder, running)
 	}
