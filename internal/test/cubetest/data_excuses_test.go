@@ -25,7 +25,7 @@ type consent struct {
 func (c *consent) names(t *dataset) bool {
 	sameRows := len(t.rows) > 0 && slices.Contains(c.rows, t.rows[len(t.rows)-1]) // if it was being moved
 	// A wiped volume has no rows that would show where a move has taken it.
-	there := c.machine == t.machine || slices.Contains(c.movedTo, t.machine) || sameRows || t.wiped
+	there := c.machine == t.machine || slices.Contains(c.movedTo, t.machine) || sameRows || t.wiped || t.misplaced
 	return !c.revoked && c.volume == t.name && there && cmp.Or(c.path, t.path) == t.path
 }
 

@@ -328,12 +328,23 @@ func (o *operator) excuseAbsentCopies() {
 		}
 		moved := t.place != then || t.arrived.After(o.saved.at) // If it has come back, it is a new copy too.
 		same := func(other dataset) bool { return other.datasetKey == t.datasetKey }
-		if moved && o.faults[m] != "" {
+		destroyed := moved && o.isDestroyed(t)
+		if destroyed {
+			o.update(t.datasetKey, func(t *dataset) { t.misplaced = true })
+		}
+		if moved && (o.faults[m] != "" || destroyed || o.hasReachedAbsentMachine(t)) {
 			o.applyLimit(absentCopy, same)
 		} else if t.name != then.name {
 			o.applyLimit(forgottenEdit, same)
 		}
 	}
+}
+
+// hasReachedAbsentMachine reports whether a move has taken the dataset to a machine that failed before it served it.
+func (o *operator) hasReachedAbsentMachine(t dataset) bool {
+	return len(t.rows) > 0 && slices.ContainsFunc(o.Clients, func(m *Agent) bool {
+		return o.faults[m] != "" && slices.Contains(slices.Concat(rowsBelow(m.cfg.DataDir)...), t.rows[len(t.rows)-1])
+	})
 }
 
 // excuseReleasedCopies models a limit of the promise: only the servers know which of two copies was released.

@@ -638,3 +638,27 @@ func TestSecondRestoreKeepsTheCopyThatWasChosenLast(t *testing.T) {
 		}
 	}, variety{postgres: true}.apply)
 }
+
+// The servers have forgotten the recovery, and its copy is lost. Only the store knows that the first copy is outdated.
+func TestOutdatedCopyIsReportedAfterARestore(t *testing.T) {
+	tier.Slow(t)
+	withOperator(t, 1, func(o *operator) {
+		o.consents = true
+		first := o.machineOf("db")
+		o.strike(first, poweredOff)
+		o.pause(60)
+		o.must("node recover " + first.Name)
+		o.pause(60)
+		second := o.machineOf("db")
+		o.strike(second, diskLost)
+		o.repair(second)
+		o.rebuildServers()
+		o.repair(first)
+		o.pause(150)
+		o.observe()
+		if !o.seemsRolledBack() {
+			o.fail("nothing says that the store has newer data:\n%s", o.cube("status").out)
+		}
+		o.decideRollbacks()
+	}, variety{postgres: true}.apply)
+}

@@ -62,6 +62,8 @@ type dataset struct {
 	unseen []string
 	// stranded is set if Cube can't recognize the data. It may wait for consent, but not start without the rows.
 	stranded bool
+	// misplaced is set if the data was lost with a disk, and a restore of the cluster has forgotten which one.
+	misplaced bool
 }
 
 func (m *dataModel) tell(format string, args ...any) {
@@ -116,7 +118,7 @@ func (m *dataModel) serve(k datasetKey, at place, found []string, row string) {
 		t.takeConsentsTo(at)
 		t.place, t.arrived = at, time.Now()
 	}
-	t.wiped, t.reported = false, false
+	t.wiped, t.reported, t.misplaced = false, false, false
 	t.written = time.Now()
 	t.rows = nil
 	if !at.scratch {
@@ -244,6 +246,17 @@ func (m *dataModel) destroy(files [][]string) {
 	for _, row := range slices.Concat(files...) {
 		delete(m.stored, row)
 	}
+}
+
+// isDestroyed reports whether a fault has destroyed the last row of a dataset.
+func (m *dataModel) isDestroyed(t dataset) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if len(t.rows) == 0 {
+		return false
+	}
+	_, stored := m.stored[t.rows[len(t.rows)-1]]
+	return !stored
 }
 
 // checkStored checks that no command has destroyed a row of a volume, unless Cube has said that it would.
