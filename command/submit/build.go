@@ -233,6 +233,10 @@ func (b *build) run(ctx context.Context, s *cli.Session, files *Files) error {
 		return buildError(b.job, b.Build, "context", "%w", withAllowHint(err))
 	}
 	defer copied.Close()
+	settings, err := removeSettings(copied)
+	if err != nil {
+		return buildError(b.job, b.Build, "context", "%w", err)
+	}
 	noteLeftOut := func() {
 		s.LogStep(false, "leaving %s out of the build (to include a path, use -allow-read)",
 			brief.List(copied.LeftOut, 3))
@@ -251,6 +255,9 @@ func (b *build) run(ctx context.Context, s *cli.Session, files *Files) error {
 	if err := b.follow(ctx, s, cmd); err != nil {
 		if routine && ctx.Err() == nil {
 			noteLeftOut()
+		}
+		if len(settings) > 0 && ctx.Err() == nil {
+			s.LogStep(false, "a build never gets the cluster's settings: %s", brief.List(settings, 3))
 		}
 		return fmt.Errorf("'docker build' failed (%w): see its output above. Nothing was submitted%s", err,
 			emulationAdvice(b.Platform))

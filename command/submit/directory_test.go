@@ -3,10 +3,10 @@ package submit
 import (
 	"errors"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
-	"cube/api"
 	"cube/command/cli"
 	"cube/command/project"
 )
@@ -18,8 +18,7 @@ func TestSettingsBesideATaskFile(t *testing.T) {
 		os.WriteFile("shop.hcl", []byte(`tsak "misspelled" {}`), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	var warnings strings.Builder
-	s := &cli.Session{Meta: &cli.Meta{Getenv: func(string) string { return "" }, Stderr: &warnings}}
+	s := &cli.Session{Meta: &cli.Meta{Getenv: func(string) string { return "" }}}
 	if source, err := FindSource(s, nil); source.Path != "shop.hcl" {
 		t.Errorf("the default file is %q: %v", source.Path, err)
 	}
@@ -28,9 +27,19 @@ func TestSettingsBesideATaskFile(t *testing.T) {
 		t.Errorf("running the settings: %v", err)
 	}
 
-	job := &api.Job{Source: &api.Source{FileName: "shop.hcl"}}
-	warnAboutCopiedSecrets(s, project.New(".", nil), job, api.Build{Context: "."}, &project.Build{Context: "."}, nil)
-	if !strings.Contains(warnings.String(), "the build can copy cluster.hcl") {
-		t.Errorf("the warnings are %q", &warnings)
+	if err := os.WriteFile("Dockerfile", []byte("FROM scratch\nCOPY . .\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	copied, err := project.New(".", nil).CopyBuild(t.Context(), ".", "Dockerfile")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer copied.Close()
+	if _, err := removeSettings(copied); err != nil {
+		t.Fatal(err)
+	}
+	inBuild := func(name string) bool { return cli.IsFile(filepath.Join(copied.Context, name)) }
+	if inBuild("cluster.hcl") || !inBuild("shop.hcl") || !cli.IsFile("cluster.hcl") {
+		t.Error("want the settings out of the build, and nothing else changed")
 	}
 }

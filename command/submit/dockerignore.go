@@ -3,7 +3,9 @@ package submit
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -71,14 +73,23 @@ func secretFiles(jobs ...*api.Job) (paths []string) {
 	return paths
 }
 
+// removeSettings takes the cluster's settings out of a build, because they have the keys of the backup store. It returns
+// the names of their files.
+func removeSettings(copied *project.Build) (names []string, err error) {
+	_, settings, err := hclFilesIn(copied.Context)
+	for _, path := range settings {
+		names = append(names, filepath.Base(path))
+		err = errors.Join(err, os.Remove(path))
+	}
+	return names, err
+}
+
 // warnAboutCopiedSecrets only warns, because the Dockerfile may not copy the files, or may need them.
 func warnAboutCopiedSecrets(s *cli.Session, root *project.Root, j *api.Job, b api.Build, copied *project.Build,
 	composeSecrets []string) {
 	files := ignoreFiles(root, j, b)
 	d := files[len(files)-1]
-	_, settings, _ := hclFilesIn(d.context) // They have the keys of the backup store.
-	paths := slices.Concat(secretFiles(j), composeSecrets, settings)
-	for _, name := range d.admitted(paths...) {
+	for _, name := range d.admitted(slices.Concat(secretFiles(j), composeSecrets)...) {
 		if !cli.IsFile(filepath.Join(copied.Context, name)) {
 			continue
 		}
