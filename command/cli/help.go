@@ -101,10 +101,10 @@ func WriteParagraphs(b *strings.Builder, text string) {
 // flag names at hyphens.
 func wrap(text string, width int) []string { return fill(strings.Fields(text), width) }
 
-// adviceWord matches a word. A quoted command counts as one.
-var adviceWord = regexp.MustCompile(`'cube [^']*'\S*|\S+`)
+// adviceWord matches a word. A command counts as one if it is quoted, or if it follows a colon and ends the text.
+var adviceWord = regexp.MustCompile(`'[^' ][^']*'\S*|\S+: (?:cube|docker|systemctl) .*$|\S+`)
 
-// WrapAdvice word-wraps text to the given width. It keeps each quoted command on one line, so that it can be pasted.
+// WrapAdvice word-wraps text to the given width. It keeps each command on one line, so that it can be pasted.
 func WrapAdvice(text string, width int) []string {
 	return fill(adviceWord.FindAllString(text, -1), width)
 }

@@ -88,6 +88,14 @@ func (s *Session) Print(text string) { fmt.Fprint(s.Stdout, text) }
 // PrintAdvice prints a paragraph. In a terminal, its lines break between words, and not within a quoted command.
 func (s *Session) PrintAdvice(text string) { s.Print(s.wrapped(text) + "\n") }
 
+// PrintItem is like PrintAdvice for a paragraph that follows a prefix, such as "  - ". Its lines align behind that.
+func (s *Session) PrintItem(prefix, text string) {
+	if width := s.Width(); width > len(prefix) {
+		text = strings.Join(WrapAdvice(text, width-len(prefix)), "\n"+strings.Repeat(" ", len(prefix)))
+	}
+	s.Print(prefix + text + "\n")
+}
+
 func (s *Session) wrapped(text string) string {
 	if s.Width() == 0 {
 		return text

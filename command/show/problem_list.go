@@ -74,14 +74,14 @@ func printProblem(s *cli.Session, p *api.Problem) {
 	s.Print("\n")
 	for _, line := range []string{p.Impact, p.Reason, p.Hint} {
 		if line != "" {
-			s.Print("  " + cli.Printable(line) + "\n")
+			s.PrintItem("  ", cli.Printable(line))
 		}
 	}
 	if len(p.Consequences) > 0 {
 		s.Print("  Consequences:\n")
 	}
 	for _, c := range p.Consequences {
-		s.Print("  - " + cli.Printable(wording.Consequence(&c)) + "\n")
+		s.PrintItem("  - ", cli.Printable(wording.Consequence(&c)))
 	}
 	if p.MoreConsequences > 0 {
 		s.Print(fmt.Sprintf("  - and %d more\n", p.MoreConsequences))
