@@ -201,7 +201,7 @@ func (h *hour) work() {
 	h.visit(fmt.Sprintf("http://%s-web.pr.localhost:%d", round, pebbleHTTPPort))
 	h.does("namespace", "delete", "review--"+round)
 
-	h.does("task", "dispatch", "report")
+	h.comesToSay(generous, "", "task", "dispatch", "report") // It is refused during the run of a full minute.
 	switch h.round % 3 {
 	case 1:
 		h.check(os.WriteFile(filepath.Join(h.servers[0].dir, "client/volumes/db_db/round"), []byte(round), 0o644))
