@@ -70,7 +70,7 @@ test-race: ## run the concurrent tests under the race detector; needs a C compil
 	@# (Go issue 78156). It finds races by missing synchronization, so one thread will do.
 	CGO_ENABLED=1 $(TEST) -count=1 -race -cpu 1 $$($(GO) list $(PKGS) | grep -vE '^cube/($(SEQUENTIAL)$(EXCEPT:%=|%))(/|$$)' | sort -r)
 
-# The parts of test-all. Only packages with tagged files run again.
+# The parts of test-all. Of the Go tests, they only run those in tagged files.
 .PHONY: tools integration browser
 tools:
 	@.ci/install debootstrap:debootstrap runc:runc javac:default-jdk-headless qemu-system-x86_64:qemu-system-x86 \
@@ -82,9 +82,10 @@ tools:
 integration:
 	@.ci/has-rclone || echo "Left out: the S3 tests. They need rclone 1.65 or later: https://rclone.org/install/"
 	@$(HAS_COMPOSE) || echo "Left out: the comparison with Docker Compose. It needs Compose 2 or later."
-	$(GO) test -vet=off -tags integration$(shell .ci/has-rclone && echo ,rclone)$(shell $(HAS_COMPOSE) && echo ,compose) \
-		-count=1 -timeout 60m ./internal/test/e2e \
-		$(sort $(dir $(shell grep -rlE --include='*_test.go' --exclude-dir=bin '^//go:build (integration|rclone)' .)))
+	@tags=integration$$(.ci/has-rclone && echo ,rclone || true)$$($(HAS_COMPOSE) && echo ,compose || true); \
+		found=$$(.ci/find-tests Test '^//go:build (integration|rclone)'); \
+		$(GO) test -vet=off -tags $$tags -count=1 -timeout 60m -run "^($$(echo "$$found" | cut -d' ' -f2 | paste -sd'|'))\$$" \
+		./internal/test/e2e $$(echo "$$found" | cut -d' ' -f1)
 
 BROWSER_TESTS ?= tests
 

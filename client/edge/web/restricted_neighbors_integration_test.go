@@ -25,7 +25,7 @@ import (
 )
 
 // probesPerSeed is the number of requests that TestRealBackends generates for each backend.
-const probesPerSeed = 1200
+var probesPerSeed = tier.Size(400, 1200)
 
 // The programs in testdata/backends answer /admin and /api/staff with the restricted page.
 const (
