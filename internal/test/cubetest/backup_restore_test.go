@@ -267,6 +267,10 @@ func TestStateIsBackedUpForNewVolumesAndPasswords(t *testing.T) {
 		}
 		o.Submit(fakeTask("report"))
 		wantNewInterim()
+		o.must(o.edit(o.apps[0], func(f *taskFile) { f.backup = true }))
+		wantNewInterim()
+		o.must("volume move db-data_db -to " + machineAfter(o.machineOf("db").Name))
+		wantNewInterim()
 		o.must("operator backup now")
 		if got := backups(); slices.Contains(got, interim) {
 			o.t.Errorf("the interim backup is still among %q", got)
