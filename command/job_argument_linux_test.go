@@ -93,6 +93,18 @@ func TestTasksByTheirNameAlone(t *testing.T) {
 	})
 }
 
+func TestComposeFileForDevelopmentIsPassedOver(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		d := seedDir{u, u.t.TempDir()}
+		d.write("compose.yaml", "name: app\nservices: {worker: {image: worker}}")
+		d.write("notes.hcl", hclBlock(`job "notes"`, fakeTask("web"), fakeTask("worker")))
+		u.t.Chdir(d.dir)
+		u.types(0, "run", "notes.hcl")
+		u.types(0, "status", "worker", "-t", "{{range .Allocations}}{{.Name}}{{end}}")
+		u.showsOnly("notes/worker[0]\n")
+	})
+}
+
 func TestHintsThatDependOnTheCluster(t *testing.T) {
 	withCluster(t, 1, func(u user) {
 		inShop(u)

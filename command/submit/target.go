@@ -78,7 +78,7 @@ func (f *finder) find(ctx context.Context) (Target, error) {
 	if err != nil || strings.Contains(f.typed, ":") {
 		return Target{Name: name}, err
 	}
-	p, err := readLocalProject(f.s)
+	p, err := f.localProject(ctx)
 	switch {
 	case f.typed != "" && err != nil: // A broken file must not be in the way of other jobs.
 		return Target{Name: name}, nil
@@ -184,15 +184,32 @@ type localProject struct {
 	composeDir string   // "" for a task file
 }
 
+func (f *finder) localProject(ctx context.Context) (localProject, error) {
+	if file, err := FindSource(f.s, nil); err == nil {
+		return readLocalProject(f.s, file)
+	}
+	if !isComposeDirectory(".") {
+		return localProject{}, errors.New("this directory has no single task file or Compose project")
+	}
+	// Beside a Compose file, a task file may have a nightly job. Or it has the app, and Compose is for development.
+	p, err := readLocalProject(f.s, Source{Path: ".", named: true, project: true})
+	taskFiles, _, _ := hclFilesIn(".")
+	if err != nil || len(taskFiles) != 1 || f.isDeployed(ctx, p) {
+		return p, err
+	}
+	if other, err := readLocalProject(f.s, Source{Path: taskFiles[0]}); err == nil && f.isDeployed(ctx, other) {
+		return other, nil
+	}
+	return p, nil
+}
+
+func (f *finder) isDeployed(ctx context.Context, p localProject) bool {
+	jobs, _ := f.deployed(ctx, p) // Another project's job doesn't count.
+	return len(jobs) > 0
+}
+
 // readLocalProject needs none of the variables that a run would.
-func readLocalProject(s *cli.Session) (p localProject, _ error) {
-	file, err := FindSource(s, nil)
-	if err != nil && isComposeDirectory(".") { // A nightly job may have a file of its own beside the project.
-		file, err = FindSource(s, []string{"."})
-	}
-	if err != nil {
-		return p, errors.New("this directory has no single task file or Compose project")
-	}
+func readLocalProject(s *cli.Session, file Source) (p localProject, _ error) {
 	v := &Inputs{}
 	if file.isCompose() {
 		v.Files.startAt(s.Context, s, file) // An untracked .env may give the project another name.
