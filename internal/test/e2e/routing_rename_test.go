@@ -21,7 +21,7 @@ func TestRoutingAcrossRenames(t *testing.T) {
 			`port     = "http"`, "", `port = "http"`, "").Replace(w.String())
 		return write(t, "shop.hcl", "job \"shop\" {\n"+task+"}\n")
 	}
-	r.says(0, "Internal: shop.cube.internal:80\n    URL: http://shop.test", "task", "run", r.file(w))
+	r.says(0, "URL: http://shop.test", "task", "run", r.file(w))
 	old := r.serving(w)
 	bad := w
 	bad.args = `"-health", "500"`

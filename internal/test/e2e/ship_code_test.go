@@ -102,7 +102,7 @@ func TestShipCode(t *testing.T) {
 		t.Errorf("the upload started over: %d bytes were sent", sent)
 	}
 
-	took := change("two", 0, "sent ", "run", file)
+	took := change("two", 0, "sent ", "run", "-verbose", file)
 	t.Logf("a changed line was running after %s (the goal is 5s), and %d bytes were sent for an image of %d MiB",
 		took.Round(time.Millisecond), link.sent.Load(), assets>>20)
 	wantRunning("two")
