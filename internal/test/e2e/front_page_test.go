@@ -36,7 +36,9 @@ func TestFrontPage(t *testing.T) {
 	r.cutPowerAndRecover()
 	r.render(cmp.Or(*recordTo, filepath.Join(t.TempDir(), "recording.svg")))
 
-	r.own = append(r.own, "2027-01-04 14:03", "1s", "-it", "-i")
+	const logEnd = `{{(index .Backups 0).LogUntil.Format "2006-01-02T15:04:05.000Z07:00"}}`
+	moment := r.run("cube volume backup list data -t '" + logEnd + "'")
+	r.own = append(r.own, "2027-01-04 14:03", moment, "-it", "-i")
 	for _, row := range regexp.MustCompile("(?m)`(cube .*)` \\|$").FindAllStringSubmatch(everyDay, -1) {
 		switch command := row[1]; strings.Fields(command)[1] {
 		case "node": // The recording has done that.

@@ -47,7 +47,8 @@ func (r *recording) note(format string, args ...any) {
 func (r *recording) skip(what string, do func()) {
 	start := time.Now()
 	do()
-	r.note("skipped %s: %s", time.Since(start).Round(time.Second/10), what)
+	const tenth = time.Second / 10
+	r.note("skipped %s: %s", max(time.Since(start).Round(tenth), tenth), what)
 	r.pause(time.Second / 2)
 }
 
