@@ -73,8 +73,8 @@ func secretFiles(jobs ...*api.Job) (paths []string) {
 	return paths
 }
 
-// removeSettings takes the cluster's settings out of a build, because they have the keys of the backup store. It returns
-// the names of their files.
+// removeSettings takes the cluster's settings out of a build, because they have the keys of the backup store. It
+// returns the names of their files.
 func removeSettings(copied *project.Build) (names []string, err error) {
 	_, settings, err := hclFilesIn(copied.Context)
 	for _, path := range settings {
