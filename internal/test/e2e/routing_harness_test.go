@@ -74,6 +74,13 @@ func (r *routing) stopJobs() {
 	}
 }
 
+// abrupt makes hello drop its requests on SIGTERM, so they only succeed if Cube drains the instance before stopping it.
+const abrupt = `"-abrupt"`
+
+// slowAnswer is longer than Docker takes to deliver a signal. Faster requests often survive a stop even without
+// draining.
+const slowAnswer = "250ms"
+
 // workload describes a task that is reachable as NAME.test from outside, and as NAME:80 from inside.
 type workload struct {
 	name     string

@@ -1,4 +1,4 @@
-//go:build integration
+//go:build integration && long
 
 package e2e
 
@@ -15,16 +15,8 @@ import (
 
 	"cube/agent/server/network/certificates/certtest"
 	"cube/api"
-	"cube/internal/test/tier"
 	"cube/internal/test/waittest"
 )
-
-// abrupt makes hello drop its requests on SIGTERM, so they only succeed if Cube drains the instance before stopping it.
-const abrupt = `"-abrupt"`
-
-// slowAnswer is longer than Docker takes to deliver a signal. Faster requests often survive a stop even without
-// draining.
-const slowAnswer = "250ms"
 
 // TestRoutingDuringUpdates checks that planned changes don't drop any requests.
 func TestRoutingDuringUpdates(t *testing.T) {
@@ -154,7 +146,7 @@ func (r *routing) canaryShare(t *testing.T) {
 		// After a stall, an edge may briefly avoid the canary, so take another sample. Retrying can't hide a share that
 		// is really wrong.
 		waittest.Eventually(r.t, "the canary gets its share", time.Minute, func() error {
-			sample := l.next(tier.Size(3000, 20000))
+			sample := l.next(20000)
 			n := float64(len(sample))
 			share := float64(len(those(sample, toCanary))) / n
 			t.Logf("the canary got %.2f%% of %d requests", 100*share, len(sample))

@@ -1,4 +1,4 @@
-//go:build integration && rclone
+//go:build integration && rclone && long
 
 package e2e
 
