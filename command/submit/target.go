@@ -194,18 +194,21 @@ func (f *finder) localProject(ctx context.Context) (localProject, error) {
 	// Beside a Compose file, a task file may have a nightly job. Or it has the app, and Compose is for development.
 	p, err := readLocalProject(f.s, Source{Path: ".", named: true, project: true})
 	taskFiles, _, _ := hclFilesIn(".")
-	if err != nil || len(taskFiles) != 1 || f.isDeployed(ctx, p) {
+	if err != nil || len(taskFiles) != 1 || f.mayBeDeployed(ctx, p) {
 		return p, err
 	}
-	if other, err := readLocalProject(f.s, Source{Path: taskFiles[0]}); err == nil && f.isDeployed(ctx, other) {
-		return other, nil
+	if other, err := readLocalProject(f.s, Source{Path: taskFiles[0]}); err == nil {
+		if jobs, _ := f.deployed(ctx, other); len(jobs) > 0 { // Only a Compose project can fail.
+			return other, nil
+		}
 	}
 	return p, nil
 }
 
-func (f *finder) isDeployed(ctx context.Context, p localProject) bool {
-	jobs, _ := f.deployed(ctx, p) // Another project's job doesn't count.
-	return len(jobs) > 0
+// mayBeDeployed is also true if the cluster can't tell, so that a lost request doesn't turn a command to another job.
+func (f *finder) mayBeDeployed(ctx context.Context, composeProject localProject) bool {
+	status, err := f.job(ctx, composeProject.jobs[0])
+	return err != nil || (status != nil && originOf(ctx, f.s, composeProject.composeDir).ownsJob(status.Job))
 }
 
 // readLocalProject needs none of the variables that a run would.
