@@ -251,6 +251,8 @@ func TestErrorsStopARollout(t *testing.T) {
 		s.deploy(1, 50, revert, api.DeploymentReverted)
 		s.deploy(1, 50, revert+`order = "stop-first"`, api.DeploymentReverted)
 		s.deploy(3, 50, revert+"canary = 1\nauto_promote = true", api.DeploymentReverted)
+		// The stable version needs visitors, or the fix below has nothing to be compared with.
+		time.Sleep(10 * time.Second)
 		s.deploy(1, 50, `order = "stop-first"`, api.DeploymentFailed) // Otherwise the old instance would go on.
 		if j, _, _ := s.Up().Job(t.Context(), "web", api.Query{}); j.Summary.Status != api.JobUpdateFailed {
 			t.Errorf("the job is %s", j.Summary.Status)
