@@ -159,6 +159,29 @@ func TestRecoveryOnRebuiltServersAsksOnce(t *testing.T) {
 	})
 }
 
+// The restored cluster doesn't know that db has started again with an empty volume on a second machine.
+func TestRecoveryWhenTheNewerCopyIsLostToo(t *testing.T) {
+	replay(t, func(o *operator, db *app) {
+		o.must(o.edit(db, func(f *taskFile) { f.backup = false }))
+		o.pause(30)
+		m := o.machineOf("db")
+		o.saveCluster()
+		o.lose(m)
+		o.expect(0, "node recover "+m.Name)
+		o.pause(30)
+		o.observe()
+		second := o.machineOf("db")
+		o.rebuildServers()
+		o.pause(30)
+		next := fmt.Sprintf("node recover %.8s", second.nodeID())
+		o.lose(second)
+		o.expect(2, "node recover "+m.Name, "may be newer than any backup", "first run 'cube "+next+"'")
+		o.expect(0, next)
+		o.expect(0, "node recover "+m.Name)
+		o.Runs("db", 1, time.Minute)
+	})
+}
+
 func TestRecoveryGoesOnWhereItStopped(t *testing.T) {
 	tier.Slow(t)
 	withBackups(t, 3, func(o *operator, _ *app) {

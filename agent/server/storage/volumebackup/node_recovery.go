@@ -173,8 +173,13 @@ func (r *nodeRecovery) stepFor(ctx context.Context, b api.VolumeBinding) api.Rec
 		return blocked(step, "a restore to this machine has yet to end. To end it, run 'cube node remove %.8s'", b.NodeID)
 	}
 	if n := r.spareCopy(b); n != nil {
-		return blocked(step, "node %s has a copy that may be newer than any backup: see 'cube volume status %s'",
+		step = blocked(step, "node %s has a copy that may be newer than any backup: see 'cube volume status %s'",
 			n.Name, name)
+		if n.Status == api.NodeDown { // By its ID, because it may have the name of the node that is being recovered.
+			step.Problem += fmt.Sprintf(". That node is down too. If it is gone for good, first run '%s'",
+				api.RecoverCommand(fmt.Sprintf("%.8s", n.ID)))
+		}
+		return step
 	}
 	wanted := slices.ContainsFunc(r.state.VolumeBindingsOn(b.NodeID, b.Volume),
 		func(b api.VolumeBinding) bool { return b.Use.BackedUp })
