@@ -182,6 +182,18 @@ func TestRecoveryWhenTheNewerCopyIsLostToo(t *testing.T) {
 	})
 }
 
+// The failed restore never ends, because the lost machine would have to delete what it got.
+func TestRecoveryAfterARestoreToTheLostMachine(t *testing.T) {
+	withBackups(t, 1, func(o *operator, _ *app) {
+		m := o.machineOf("db")
+		o.strike(m, poweredOff)
+		o.expect(2, "volume restore -to "+m.Name+" db-data_db latest", "node "+m.Name+" is down")
+		o.pause(60)
+		o.expect(0, "node recover "+m.Name, "Restored volume db-data_db")
+		o.Runs("db", 1, time.Minute)
+	})
+}
+
 func TestRecoveryGoesOnWhereItStopped(t *testing.T) {
 	tier.Slow(t)
 	withBackups(t, 3, func(o *operator, _ *app) {
