@@ -277,9 +277,7 @@ func (o *operator) harmless(a *app, format string, args ...any) screen {
 		o.count("asked again about a split that never happened")
 		return s
 	}
-	notHidden := func(l api.Loss) bool { return l.Kind != api.LossRemounted || !o.hiddenByRestore(l.HostPath) }
-	if len(s.losses) > 0 && !slices.ContainsFunc(s.losses, notHidden) { // Each instance has a loss of its own.
-		o.count("asked about a host path that a cluster restore has hidden")
+	if o.excuseHiddenPath(s) {
 		return o.try(format, args...)
 	}
 	handedAway := func(l api.Loss) bool {
@@ -296,6 +294,16 @@ func (o *operator) harmless(a *app, format string, args ...any) screen {
 	return s
 }
 
+// excuseHiddenPath reports whether a command has only asked about host paths that a restore of the cluster has hidden.
+func (o *operator) excuseHiddenPath(s screen) bool {
+	notHidden := func(l api.Loss) bool { return l.Kind != api.LossRemounted || !o.hiddenByRestore(l.HostPath) }
+	if len(s.losses) == 0 || slices.ContainsFunc(s.losses, notHidden) { // Each instance has a loss of its own.
+		return false
+	}
+	o.count("asked about a host path that a cluster restore has hidden")
+	return true
+}
+
 // follow runs one of the commands that Cube has suggested. It must work, or lead to another step.
 func (o *operator) follow(suggestions []string) screen {
 	suggestions = slices.DeleteFunc(suggestions, func(line string) bool { return !o.mayType(line) })
@@ -310,6 +318,11 @@ func (o *operator) follow(suggestions []string) screen {
 	defer func() { o.pasting = false }()
 	s := o.insist(line)
 	if !s.deadEnd() {
+		return s
+	}
+	movedAway := slices.ContainsFunc(o.apps, func(a *app) bool { return a.destination != "/data" })
+	if movedAway && strings.Contains(s.err, "the files are restored, but") && strings.Contains(s.err, notAllOfData) {
+		o.count("restored a database that its task no longer mounts")
 		return s
 	}
 	meetsWipe := func(volume string) bool {

@@ -207,8 +207,11 @@ func (o *operator) getsNoWrites(a alarm) bool {
 		return db.volume == a.name && db.destination != "/data"
 	})
 	return len(writers) == 0 && (isEmpty || isElsewhere || strings.Contains(a.text, "failed: the volume is empty") ||
-		strings.Contains(a.text, `the volume doesn't hold all of "/data"`))
+		strings.Contains(a.text, notAllOfData))
 }
+
+// notAllOfData is what Cube says about a database whose volume is mounted in the wrong place.
+const notAllOfData = `the volume doesn't hold all of "/data"`
 
 // isStrandedPreview reports whether an alarm is about a preview that waits for its node. Nobody brings those back.
 func isStrandedPreview(a alarm) bool {
@@ -373,7 +376,12 @@ func (o *operator) bringBack(a *app) {
 		}
 		intact, before := o.isIntact(a), len(o.consented)
 		o.consents = !intact || a.count > 1 || o.lostRecords
-		o.try("%s -detach", o.edit(a, func(f *taskFile) { f.edit = fmt.Sprint("round", round) }))
+		line := o.edit(a, func(f *taskFile) { f.edit = fmt.Sprint("round", round) }) + " -detach"
+		if s := o.try("%s", line); !o.consents && o.excuseHiddenPath(s) {
+			o.consents = true
+			o.insist(line)
+			o.consents = false
+		}
 		o.pause(20)
 		o.observe()
 		if !a.settled {
