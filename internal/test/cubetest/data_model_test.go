@@ -147,6 +147,11 @@ func (m *dataModel) addDataset(k datasetKey, at place) *dataset {
 
 func (m *dataModel) lose(t *dataset, at place, found []string) {
 	excuse, used := t.excuseFor(at, found), t.consentTo(at, found)
+	outer := m.datasets[datasetKey{t.app, "/data", t.slot}]
+	inOtherCopy := at != t.place && outer != nil && outer.place == at && len(outer.rows) > 2
+	if excuse == "" && t.reported && inOtherCopy {
+		excuse = "older rows after a reported wipe" // The copy is from before this directory was in the volume.
+	}
 	what := "lost without consent"
 	if t.givenUp() {
 		what = "lost more than Cube has named"

@@ -13,8 +13,9 @@ import (
 const (
 	// announceLimit covers the most patient warning, and a machine that is expected to be away after its drain.
 	announceLimit = 20 * time.Minute
-	// closeLimit covers the half hour of calm that a problem needs if it has kept coming back.
-	closeLimit = 40 * time.Minute
+	// closeLimit covers the hour for which a gap in a continuous backup is shown, and the half hour of calm that a
+	// problem needs if it has kept coming back.
+	closeLimit = 70 * time.Minute
 )
 
 // pager is what a person knows who only reads the webhook "ops". The random searches compare that with their own
