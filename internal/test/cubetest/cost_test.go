@@ -133,17 +133,6 @@ func (m *meteredCluster) addNode() {
 	m.submit(fakeTask("idle-"+a.Name, `port "http" { at = 80 }`))
 }
 
-// steadyMachine keeps the host's size and load out of the counts.
-type steadyMachine struct{}
-
-func (steadyMachine) Fingerprint(string) (map[string]string, api.Resources, error) {
-	return map[string]string{"kernel.name": "linux"}, api.Resources{CPU: 16000, Memory: 1 << 16, Disk: 1 << 20}, nil
-}
-
-func (steadyMachine) Load(string) (*api.NodeLoad, error) {
-	return &api.NodeLoad{CPUTotal: 16000, MemoryTotal: 1 << 16, DiskTotal: 1 << 20}, nil
-}
-
 func (m *meteredCluster) submit(source string) {
 	_, err := m.leader.API().RegisterJobs(m.t.Context(), api.Submission{Source: source, FileName: "test.hcl"},
 		api.WriteMeta{})

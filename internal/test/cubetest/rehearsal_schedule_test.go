@@ -15,6 +15,17 @@ import (
 	"cube/internal/test/tier"
 )
 
+// steadyMachine keeps the host's size and load out of a test.
+type steadyMachine struct{}
+
+func (steadyMachine) Fingerprint(string) (map[string]string, api.Resources, error) {
+	return map[string]string{"kernel.name": "linux"}, api.Resources{CPU: 16000, Memory: 1 << 16, Disk: 1 << 20}, nil
+}
+
+func (steadyMachine) Load(string) (*api.NodeLoad, error) {
+	return &api.NodeLoad{CPUTotal: 16000, MemoryTotal: 1 << 16, DiskTotal: 1 << 20}, nil
+}
+
 // gaugedMachine has as much memory and disk space in use as a test says, in percent.
 type gaugedMachine struct {
 	steadyMachine
