@@ -44,6 +44,12 @@ func (j *judge) survey() {
 	if j.Job.Scaled != nil {
 		advance(&j.progressAt, j.Job.Scaled.At)
 	}
+	for _, r := range j.Releases {
+		if a := r.Allocation; a != nil && r.Version == j.Job.Version {
+			advance(&j.progressAt, a.ModifiedAt)
+			j.releasing = j.releasing || !a.Phase.Terminal()
+		}
+	}
 	for _, a := range j.Allocations {
 		advance(&j.progressAt, a.CreatedAt)
 		if a.Restarts == 0 { // A restarting instance is not making progress.

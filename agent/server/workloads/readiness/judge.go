@@ -35,6 +35,7 @@ type judge struct {
 	deployment         *api.DeploymentView // of the current version, or nil
 	outdated           int                 // instances of older versions that are meant to keep running
 	starting, failing  int                 // see count
+	releasing          bool                // one of the version's release steps is running
 	progressAt         time.Time
 	healthyAt          time.Time // about when the deployment last got one more healthy instance
 	goal               string    // what the instances must be, such as "healthy"
@@ -141,8 +142,8 @@ func (j *judge) judgeByInstances() (api.ReadinessState, string) {
 		return api.ReadinessReady, fmt.Sprintf("%s: %d of %d instances %s", j.name(), ready, desired, j.goal)
 	case j.out.NoNodes:
 		failure = "the cluster has no clients"
-	case len(j.surplus) > 0 && j.Deploying() && j.notPlaced() == j.failing:
-		return j.waiting() // The surplus instances may hold what the others need.
+	case (len(j.surplus) > 0 || j.releasing) && j.Deploying() && j.notPlaced() == j.failing:
+		return j.waiting() // Instances that are surplus, or wait for the step, may hold what the others need.
 	case j.failing > 0 && j.starting == 0 && j.out.Retiring == 0:
 		which := "instances"
 		if j.outdated > 0 {
