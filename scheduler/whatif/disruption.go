@@ -7,7 +7,7 @@ import (
 	"cube/api"
 )
 
-// disruptions returns what visitors would notice of a job's update: at most one entry for each of its current tasks.
+// disruptions returns what visitors would notice of a job's update: at most one entry for each of its tasks.
 func (u *rollingUpdate) disruptions(f *api.JobForecast) (found []api.Disruption) {
 	old := u.State.Job(f.Name)
 	if old == nil || old.Type.Completes() {
@@ -27,6 +27,26 @@ func (u *rollingUpdate) disruptions(f *api.JobForecast) (found []api.Disruption)
 		interrupted := u.down[taskOf{f.Name, name}] || (replaced && !handsOver(old, u.Job(f.Name), t))
 		if interrupted && IsCalled(old, t) {
 			found = append(found, api.Disruption{Kind: u.kindOf(f.Name, name), Job: f.Name, Task: name})
+		}
+	}
+	return append(found, u.leftoverDisruptions(old)...)
+}
+
+// leftoverDisruptions is like disruptions for the tasks that old has dropped, but that still run because its deployment
+// has not got that far.
+func (u *rollingUpdate) leftoverDisruptions(old *api.Job) (found []api.Disruption) {
+	for row := range u.State.JobRows(old.Name) {
+		if !row.Wanted() || old.Task(row.Task) != nil {
+			continue
+		}
+		version := u.JobVersion(old.Name, row.Version)
+		name := u.currentName(version, row.Task)
+		if version.RenamedIn(old, row.Task) != nil || !u.down[taskOf{old.Name, name}] {
+			continue
+		}
+		d := api.Disruption{Kind: u.kindOf(old.Name, name), Job: old.Name, Task: name}
+		if IsCalled(version, version.Task(row.Task)) && !slices.Contains(found, d) {
+			found = append(found, d)
 		}
 	}
 	return found

@@ -51,6 +51,28 @@ func TestSecondInstanceWaitsForTheReleaseStep(t *testing.T) {
 	})
 }
 
+func TestRunWaitsForTheStepThatFreesAVolume(t *testing.T) {
+	withDeployer(t, 1, func(o *deployer) {
+		o.deploy(wholeApp{form: byHand, code: 1, webs: 1, workers: 1, uploads: "single-writer"})
+		o.deploy(wholeApp{form: byHand, code: 1, webs: 2, workers: 1, uploads: "multi-writer", workerUploads: true,
+			release: true})
+	})
+}
+
+func TestDowntimeOfATaskThatOutlastedAFailedRun(t *testing.T) {
+	withDeployer(t, 1, func(o *deployer) {
+		o.deploy(wholeApp{form: byHand, code: 1, webs: 1, release: true, cache: true})
+		failing := wholeApp{form: byHand, code: 2, webs: 1, release: true, migrationFails: true}
+		if s := o.cube("run " + o.put(failing.file())); s.code != 2 {
+			t.Fatalf("the run with a failing migration: %+v", s)
+		}
+		fixed := wholeApp{form: byHand, code: 3, webs: 1, release: true}
+		if s := o.cube("run " + o.put(fixed.file())); !strings.Contains(s.err, "requests that still need cache fail") {
+			t.Errorf("the run that removes cache: %+v", s)
+		}
+	})
+}
+
 func TestNamesResolveWhileAProjectBecomesATaskFile(t *testing.T) {
 	withDeployer(t, 1, func(o *deployer) {
 		o.deploy(wholeApp{form: composeOnOneNode, code: 1, webs: 2, cache: true})
