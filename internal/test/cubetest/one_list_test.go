@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -83,7 +84,12 @@ func TestWatchOfAJobNoticesItsDisconnectedNode(t *testing.T) {
 		web := api.ProblemFilter{Job: "web"}
 		_, meta, err := c.Up().Problems(t.Context(), web, api.Query{})
 		WantCode(t, err, "")
-		time.AfterFunc(time.Second, c.Clients[0].Crash)
+		var crash sync.WaitGroup
+		defer crash.Wait()
+		crash.Go(func() {
+			time.Sleep(time.Second)
+			c.Clients[0].Crash()
+		})
 		for range 20 {
 			list, _, err := c.Up().Problems(t.Context(), web, api.Query{Index: meta.Index})
 			WantCode(t, err, "")
