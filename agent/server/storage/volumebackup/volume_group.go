@@ -114,8 +114,8 @@ func (r *nodeRecovery) groupOf(volume string) *volumeGroup {
 	return g
 }
 
-// isFilling reports whether a move may still bring a volume to a node. One that has failed keeps its incoming copy until
-// the node deletes that, which a lost node never does.
+// isFilling reports whether a move may still bring a volume to a node. One that has failed keeps its incoming copy
+// until the node deletes that, which a lost node never does.
 func (r *nodeRecovery) isFilling(node, volume string) bool {
 	return slices.ContainsFunc(r.state.VolumeMoves(), func(m *api.VolumeMove) bool {
 		return m.Volume.Name == volume && m.To == node && m.Cancelable()
