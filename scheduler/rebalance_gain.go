@@ -12,7 +12,7 @@ func (t *movableTask) rows() []model.AllocationRow {
 	out := make([]model.AllocationRow, len(*t.instances))
 	for i, s := range *t.instances {
 		out[i] = *s.row
-		out[i].NodeOrdinal = s.node
+		out[i].ID, out[i].NodeOrdinal = s.id, s.node
 	}
 	return out
 }

@@ -115,6 +115,7 @@ type movableTask struct {
 // location tracks which node an instance is on, given the moves planned so far.
 type location struct {
 	row   *model.AllocationRow
+	id    api.ID // after a move, the job's highest, because round-robin goes on from the newest allocation
 	node  int
 	moved bool
 }
@@ -191,7 +192,8 @@ func (h *search) move(t *movableTask) {
 		}
 	}
 	v.assign(t.best.to, t.task.Reserved(), grant{ports: ports})
-	s.node, s.moved = t.best.to, true
+	newest := slices.MaxFunc(*t.instances, func(a, b location) int { return cmp.Compare(a.id, b.id) })
+	s.id, s.node, s.moved = newest.id+1, t.best.to, true
 }
 
 // describeGain breaks down the best move's gain by component, omitting those that round to zero.
@@ -230,7 +232,7 @@ func (h *search) addJob(job *api.Job) {
 	seats := make([]location, len(rows))
 	tasks := map[string]*movableTask{}
 	for i := range rows {
-		seats[i] = location{row: &rows[i], node: rows[i].NodeOrdinal}
+		seats[i] = location{row: &rows[i], id: rows[i].ID, node: rows[i].NodeOrdinal}
 		t := job.Task(rows[i].Task)
 		if why := h.pinned(t, &rows[i]); why != "" {
 			h.skipped[why]++
