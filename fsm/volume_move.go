@@ -271,6 +271,14 @@ func (s *Snapshot) VolumeMoves() []*api.VolumeMove { return s.volumes.moves }
 // VolumeMove returns the move with the given ID, or nil if there is none.
 func (s *Snapshot) VolumeMove(id string) *api.VolumeMove { return s.volumes.move(id) }
 
+// IsFilling reports whether a move may still bring a volume to a node. An incoming copy doesn't prove that: a move that
+// has failed keeps it until the node deletes it, which a lost node never does.
+func (s *Snapshot) IsFilling(node, volume string) bool {
+	return slices.ContainsFunc(s.volumes.moves, func(m *api.VolumeMove) bool {
+		return m.Volume.Name == volume && m.To == node && m.Cancelable()
+	})
+}
+
 func (t *volumeTables) persistMoves(k *snapshotWriter) {
 	for _, m := range t.moves {
 		k.json(m)

@@ -92,7 +92,7 @@ func (r *nodeRecovery) groupOf(volume string) *volumeGroup {
 	for _, v := range set.Volumes {
 		g.Volumes = append(g.Volumes, v.Name)
 		for _, c := range v.Copies {
-			if c.State == api.CopyIncoming && r.isFilling(c.NodeID, v.Name) {
+			if c.State == api.CopyIncoming && r.state.IsFilling(c.NodeID, v.Name) {
 				g.homes = append(g.homes, c.NodeID)
 			}
 		}
@@ -112,14 +112,6 @@ func (r *nodeRecovery) groupOf(volume string) *volumeGroup {
 		g.restores = append(g.restores, step)
 	}
 	return g
-}
-
-// isFilling reports whether a move may still bring a volume to a node. One that has failed keeps its incoming copy
-// until the node deletes that, which a lost node never does.
-func (r *nodeRecovery) isFilling(node, volume string) bool {
-	return slices.ContainsFunc(r.state.VolumeMoves(), func(m *api.VolumeMove) bool {
-		return m.Volume.Name == volume && m.To == node && m.Cancelable()
-	})
 }
 
 // rulesOut returns why the group's volumes can't be restored to a node, or "". A recovery never replaces data.

@@ -161,8 +161,8 @@ func homeOfJob(s *fsm.Snapshot, job string) string {
 			continue
 		}
 		for _, c := range v.Copies {
-			isOrBecomesHome := c.State.IsHome() || c.State == api.CopyIncoming
-			if isOrBecomesHome && s.Node(c.NodeID) != nil {
+			becomesHome := c.State == api.CopyIncoming && s.IsFilling(c.NodeID, v.Name)
+			if (c.State.IsHome() || becomesHome) && s.Node(c.NodeID) != nil {
 				return c.NodeID
 			}
 		}
