@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"path"
@@ -21,8 +22,8 @@ import (
 // IsTaskDirectory reports whether the argument stands for all task files in a directory.
 func (f Source) IsTaskDirectory() bool { return cli.IsDirectory(f.Path) && !f.isCompose() }
 
-// hclFilesIn returns the paths of a directory's task files, and those of its files with the cluster's settings, sorted.
-func hclFilesIn(dir string) (tasks, settings []string, err error) {
+// taskFilesIn returns the paths of a directory's task files, sorted.
+func taskFilesIn(dir string) (tasks []string, err error) {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
 		name := e.Name()
@@ -30,16 +31,17 @@ func hclFilesIn(dir string) (tasks, settings []string, err error) {
 		if path.Ext(name) != ".hcl" || e.IsDir() || hidden || strings.HasPrefix(name, "docker-bake.") {
 			continue
 		}
-		if file := filepath.Join(dir, name); e.Type().IsRegular() && holdsSettings(file) {
-			settings = append(settings, file)
-		} else {
+		if file := filepath.Join(dir, name); !isSettingsFile(file, e) {
 			tasks = append(tasks, file)
 		}
 	}
-	return tasks, settings, cli.PlainPathError(err)
+	return tasks, cli.PlainPathError(err)
 }
 
-func holdsSettings(file string) bool {
+func isSettingsFile(file string, entry fs.DirEntry) bool {
+	if filepath.Ext(file) != ".hcl" || !entry.Type().IsRegular() {
+		return false
+	}
 	// If this fails, reading the file as a task file reports why.
 	text, err := readProjectFile(project.New(filepath.Dir(file), nil), file, api.MaxSettingsSize)
 	return err == nil && jobspec.IsSettings([]byte(text))
@@ -47,7 +49,7 @@ func holdsSettings(file string) bool {
 
 // directorySubmission reads all task files of a directory. Each gets the variables that it declares.
 func (v *Inputs) directorySubmission(ctx context.Context, s *cli.Session, dir string) (api.Submission, error) {
-	paths, _, err := hclFilesIn(dir)
+	paths, err := taskFilesIn(dir)
 	paths = slices.DeleteFunc(paths, func(path string) bool {
 		if v.holdsVariables(path) {
 			return true

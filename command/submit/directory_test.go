@@ -15,6 +15,8 @@ func TestSettingsBesideATaskFile(t *testing.T) {
 	t.Chdir(t.TempDir())
 	if err := errors.Join(
 		os.WriteFile("cluster.hcl", []byte("backup { to = \"/backups\" }\nnotify \"ops\" {}\n"), 0o600),
+		os.Mkdir("deploy", 0o700),
+		os.WriteFile("deploy/staging.hcl", []byte("backup { to = \"/backups\" }\n"), 0o600),
 		os.WriteFile("shop.hcl", []byte(`tsak "misspelled" {}`), 0o600)); err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +41,7 @@ func TestSettingsBesideATaskFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	inBuild := func(name string) bool { return cli.IsFile(filepath.Join(copied.Context, name)) }
-	if inBuild("cluster.hcl") || !inBuild("shop.hcl") || !cli.IsFile("cluster.hcl") {
+	if inBuild("cluster.hcl") || inBuild("deploy/staging.hcl") || !inBuild("shop.hcl") || !cli.IsFile("cluster.hcl") {
 		t.Error("want the settings out of the build, and nothing else changed")
 	}
 }

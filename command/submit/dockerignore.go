@@ -3,8 +3,8 @@ package submit
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -76,11 +76,14 @@ func secretFiles(jobs ...*api.Job) (paths []string) {
 // removeSettings takes the cluster's settings out of a build, because they have the keys of the backup store. It
 // returns the names of their files.
 func removeSettings(copied *project.Build) (names []string, err error) {
-	_, settings, err := hclFilesIn(copied.Context)
-	for _, path := range settings {
-		names = append(names, filepath.Base(path))
-		err = errors.Join(err, os.Remove(path))
-	}
+	err = filepath.WalkDir(copied.Context, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || !isSettingsFile(path, entry) {
+			return err
+		}
+		name, _ := filepath.Rel(copied.Context, path) // WalkDir only visits what is below the context.
+		names = append(names, name)
+		return os.Remove(path)
+	})
 	return names, err
 }
 

@@ -19,7 +19,7 @@ import (
 // FindSource returns the file that the user named, or else the working directory's task file or Compose
 // project.
 func FindSource(s *cli.Session, args []string) (Source, error) {
-	found, _, _ := hclFilesIn(".")
+	found, _ := taskFilesIn(".")
 	isProject := isComposeDirectory(".") || (s.Getenv("COMPOSE_FILE") != "" && len(found) == 0)
 	if len(args) > 0 {
 		file := NamedSource(args[0])

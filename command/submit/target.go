@@ -193,7 +193,7 @@ func (f *finder) localProject(ctx context.Context) (localProject, error) {
 	}
 	// Beside a Compose file, a task file may have a nightly job. Or it has the app, and Compose is for development.
 	p, err := readLocalProject(f.s, Source{Path: ".", named: true, project: true})
-	taskFiles, _, _ := hclFilesIn(".")
+	taskFiles, _ := taskFilesIn(".")
 	if err != nil || len(taskFiles) != 1 || f.mayBeDeployed(ctx, p) {
 		return p, err
 	}
