@@ -418,16 +418,21 @@ func (r *request) moveAdvice(name string, volumes []string, home *api.Node, own 
 
 // lostAdvice suggests how the named instance can start again if the data of its binding never comes back.
 func (r *request) lostAdvice(name string, b api.VolumeBinding) api.Reason {
+	data := r.view.state.VolumeData(b.NodeID, b.Volume)
+	good := api.LastGoodBackup(data.Backups)
+	toCopy := reason.BoundToCopy
+	if good != nil {
+		toCopy = reason.BoundToCopyOrBackup
+	}
 	for _, n := range r.view.nodes {
 		if v := n.Volume(b.Volume); v != nil && r.mayHoldData(n, v, b) {
-			return reason.BoundToCopy.New(name, b.Volume, b.NodeName, n.Name, fmt.Sprintf("%.8s", v.ID))
+			return toCopy.New(name, b.Volume, b.NodeName, n.Name, fmt.Sprintf("%.8s", v.ID))
 		}
 	}
 	if !isUp(r.view.node(b.NodeID)) {
 		return reason.BoundToDead.New(name, b.Volume, b.NodeName, r.view.lostNode(b.NodeID, b.NodeName))
 	}
-	data := r.view.state.VolumeData(b.NodeID, b.Volume)
-	if good := api.LastGoodBackup(data.Backups); good != nil {
+	if good != nil {
 		return reason.BoundToBackup.New(name, b.Volume, b.NodeName, strconv.FormatBool(data.Several),
 			strconv.FormatBool(good.Dump))
 	}

@@ -81,6 +81,8 @@ const (
 	BoundToDead = Args4[string, string, string, string]("bound-to-dead")
 	// instance, volume, node, whether several instances have such a volume, whether the backup is a dump
 	BoundToBackup = Args5[string, string, string, string, string]("bound-to-backup")
+	// like BoundToCopy, if the volume also has a backup
+	BoundToCopyOrBackup = Args5[string, string, string, string, string]("bound-to-copy-or-backup")
 
 	ChooseCopy    = Args3[string, string, string]("choose-copy") // volume, node, its copy
 	TooFewVolumes = Args1[string]("too-few-volumes")             // volume

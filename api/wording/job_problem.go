@@ -73,7 +73,8 @@ func whyNotPlaced(e *api.Explanation) string {
 	if len(e.Filters) == 0 {
 		return "Task " + e.Task + " is blocked: " + cmp.Or(note, "the scheduler has not placed it yet")
 	}
-	if reason.Has(e.Note, reason.BoundToLost, reason.BoundToBackup, reason.BoundToDead, reason.BoundToCopy) {
+	if reason.Has(e.Note, reason.BoundToLost, reason.BoundToBackup, reason.BoundToDead, reason.BoundToCopy,
+		reason.BoundToCopyOrBackup) {
 		return note // Where the data is says it all. A count of the other nodes would only bury that.
 	}
 	reasons := append(filterCounts(e), note)

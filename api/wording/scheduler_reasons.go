@@ -51,7 +51,7 @@ var schedulerTexts = map[reason.Kind]string{
 	reason.BoundApart:      "{1} needs its volumes on one node: run 'cube volume move -from {3} -to {4} {2}'",
 	reason.Bound:           "{1} must run on {3}, where its data is stored. To move the data, run 'cube volume move -from {3} -to <node> {2}'",
 	reason.BoundToLost:     "{1} is waiting for its data, which is in volume {2} on {3}. If the data is permanently lost, run 'cube volume release -node {3} {2}'",
-	reason.BoundToCopy:     "{1} is waiting for its data, which was in volume {2} on {3}. Node {4} has a copy that no instance uses. A backup may be newer: see 'cube volume backup list {2}'. To start with the copy, run 'cube volume recover {2} {5}'",
+	reason.BoundToCopy:     "{1} is waiting for its data, which was in volume {2} on {3}. Node {4} has a copy that no instance uses. To start with it, run 'cube volume recover {2} {5}'",
 	reason.SeveralCopies:   "volume {1} has several copies, and Cube doesn't guess",
 	reason.ChooseCopy:      "to use the copy of volume {1} on {2}, run 'cube volume recover {1} {3}'. To give it up, run 'cube volume delete -node {2} {1}', or remove that node",
 	reason.ClusterHeld:     "the cluster is on hold after a restore: run 'cube operator resume'",
@@ -84,6 +84,8 @@ var schedulerTexts = map[reason.Kind]string{
 	reason.LostWriter:      `only one instance may write to {1}. It may still run on {2}. If the machine is gone for good, run 'cube node recover {3}'. If two writers do no harm, set access = "multi-writer"`,
 
 	reason.VolumeOnOldNode: "the data for volume {1} is on the old {2} ({3}, {4})",
+
+	reason.BoundToCopyOrBackup: "{1} is waiting for its data, which was in volume {2} on {3}. Node {4} has a copy that no instance uses, but a backup may be newer: see 'cube volume backup list {2}'. To start with the copy, run 'cube volume recover {2} {5}'",
 
 	reason.NoDevices:    "none",
 	reason.WholeDevices: "{1}",

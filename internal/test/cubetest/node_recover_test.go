@@ -3,6 +3,7 @@ package cubetest
 import (
 	"encoding/json"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -192,6 +193,48 @@ func TestRecoveryAfterARestoreToTheLostMachine(t *testing.T) {
 		o.expect(0, "node recover "+m.Name, "Restored volume db-data_db")
 		o.Runs("db", 1, time.Minute)
 	})
+}
+
+func TestOldCopyOfAWipedVolumeNamesTheNewerBackup(t *testing.T) {
+	withBackups(t, 1, func(o *operator, db *app) {
+		first := o.machineOf("db")
+		o.lose(first)
+		o.expect(0, "node recover "+first.Name)
+		// The kernel dates files by the real clock.
+		first.check(filepath.WalkDir(filepath.Join(o.disks(), first.Name), func(path string, e fs.DirEntry, err error) error {
+			if err != nil || !strings.Contains(path, "volumes/db-data_db") {
+				return err
+			}
+			return os.Chtimes(path, time.Now(), time.Now())
+		}))
+		o.repair(first)
+		o.pause(90)
+		o.must("volume backup now db-data_db")
+		o.wipeVolume(db)
+		o.pause(60)
+		o.expect(0, "volume recover db-data_db", "is newer than this copy", "cube volume backup list db-data_db")
+		o.expect(0, "volume restore db-data_db latest")
+	})
+}
+
+func TestUnusedCopyIsOnlyComparedWithABackupThatExists(t *testing.T) {
+	for _, backup := range []bool{false, true} {
+		replay(t, func(o *operator, db *app) {
+			o.must(o.edit(db, func(f *taskFile) { f.backup = backup }))
+			o.pause(90)
+			m := o.machineOf("db")
+			o.saveCluster()
+			o.lose(m)
+			o.expect(0, "volume release -node "+m.Name+" db-data_db")
+			o.pause(30)
+			o.rebuildServers()
+			o.pause(30)
+			out := o.cube("status db").out
+			if !strings.Contains(out, "has a copy that no instance uses") || strings.Contains(out, "backup may be") != backup {
+				o.fail("with backup = %t, the status is:\n%s", backup, out)
+			}
+		})
+	}
 }
 
 func TestRecoveryGoesOnWhereItStopped(t *testing.T) {
