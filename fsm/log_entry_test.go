@@ -186,7 +186,7 @@ func everyCommand() []*Command {
 		&RevokeRoles{Subjects: []string{"user:ada"}}, &RecordAccess{},
 		&IssueToken{Token: tokenKey("a"), Invitation: "b"}, &RevokeTokens{Subject: "user:ada"}, &RenewLogin{ID: "a"},
 		&MoveVolume{Volume: "data", From: "n1", To: "n2"}, &ReleaseVolume{Node: "n1", Volume: "data"},
-		&Resume{}, &HandOverVolume{From: "db", Source: "data", To: "new"},
+		&Resume{}, &HandOverVolume{From: "db", Source: "data", To: "new", Kind: api.VolumeOwn},
 		&ReleaseWriteLocks{Node: "n1"}, &ReleaseHostPath{Node: "n1", Path: "/srv"},
 		&ScheduleVolumeBackups{Volume: VolumeRef{Name: "data", ID: "1"}, Every: 1}, &RecordVolumeBackup{To: "/backups"},
 		&RecordVolumeLog{To: "/backups", Log: VolumeLog{On: true}},

@@ -9,10 +9,15 @@ import (
 
 // HandOverVolume gives the volumes that a job has under a source to another job, for all of its instances. Their
 // bindings go along, so the new owner's file is compared with how the old one used them.
-type HandOverVolume struct{ From, Source, To string }
+type HandOverVolume struct {
+	From, Source, To string
+	// Kind selects the volumes. A source may have stood for a node's directory first, and for a volume that Cube
+	// created later. The new owner can only mount one of the two.
+	Kind api.VolumeKind
+}
 
 func (c *HandOverVolume) apply(s *state, _ string) Result {
-	all := s.ownedAs(c.From, c.Source)
+	all := slices.DeleteFunc(s.ownedAs(c.From, c.Source), func(v api.Volume) bool { return v.Kind != c.Kind })
 	if err := s.checkHandover(c, all); err != nil {
 		return refused(s.index, err)
 	}

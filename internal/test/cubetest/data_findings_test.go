@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"cube/internal/test/tier"
 )
@@ -511,6 +512,26 @@ func TestWipedDirectoryWithBackupsStaysGuarded(t *testing.T) {
 		o.wipeVolume(db)
 		o.refuses(o.edit(db, func(f *taskFile) { f.inner = "scratch" }), "-accept-loss db-data")
 	}, variety{compose: true, postgres: true}.apply, func(o *operator) { o.hosts = []string{"n1"} })
+}
+
+// The job has had the source twice: as a directory of n1, and, while n1 was lost, as a volume of its own.
+func TestHandoverLeavesTheVolumeOfAnotherKind(t *testing.T) {
+	withOperator(t, 1, func(o *operator) {
+		db, n1 := o.apps[0], o.named("n1")
+		o.consents = true
+		o.lose(n1)
+		o.expect(0, "node recover n1")
+		o.must(o.unchanged(db))
+		o.repair(n1)
+		o.pause(30)
+		o.must("stop -purge db")
+		o.expect(2, o.edit(db, func(f *taskFile) { f.job = "db2" }), "cube volume handover -node n1 db-data db2")
+		o.consents = false
+		o.must("volume handover -node n1 db-data db2")
+		o.Runs("db2", 1, time.Minute)
+		o.must("task restart db2")
+		o.must(o.edit(db, func(f *taskFile) { f.edit = "next" }))
+	}, func(o *operator) { o.hosts = []string{"n1"} })
 }
 
 func TestAdviceSelectsTheDirectoryToHandOver(t *testing.T) {

@@ -33,7 +33,8 @@ func (s *Service) HandOverVolume(ctx context.Context, name string, r api.VolumeH
 		return nil, err
 	}
 	namespace := api.NamespaceOf(v.Label.Owner)
-	c := &fsm.HandOverVolume{From: v.Label.Owner, Source: v.Label.Source, To: api.ResolveName(namespace, r.To)}
+	c := &fsm.HandOverVolume{From: v.Label.Owner, Source: v.Label.Source, Kind: v.Label.Kind,
+		To: api.ResolveName(namespace, r.To)}
 	if err := authorizeHandover(p, snapshot, c); err != nil {
 		return nil, err
 	}
@@ -70,7 +71,7 @@ func findOwned(views []*api.VolumeView, name string, on api.VolumeLocation) (*ap
 // authorizeHandover checks each volume that goes along, and both jobs.
 func authorizeHandover(p *api.Permissions, snapshot *fsm.Snapshot, c *fsm.HandOverVolume) error {
 	for _, v := range listViews(p, snapshot, "") {
-		if v.Label.Owner != c.From || v.Label.Source != c.Source {
+		if v.Label.Owner != c.From || v.Label.Source != c.Source || v.Label.Kind != c.Kind {
 			continue
 		}
 		if err := authorizeVolume(p, api.CapRun, v); err != nil {
