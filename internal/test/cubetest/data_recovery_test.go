@@ -53,7 +53,7 @@ func (o *operator) loseMachineForGood(a *app) {
 		o.cube("node drain -cancel " + m.nodeID())
 		o.cube("node eligibility -enable " + m.nodeID())
 	}
-	m, died := o.machineOf(a.name), time.Now()
+	m, checkOneMoment := o.machineOf(a.name), o.expectOneMoment(a)
 	o.strike(m, pick(o.r, poweredOff, diskLost))
 	o.pause(60)
 	o.observe()
@@ -80,20 +80,31 @@ func (o *operator) loseMachineForGood(a *app) {
 			o.cube("status "+a.job).out)
 	}
 	if a.paired && a.backup && a.inner == "volume" && !strings.Contains(recovery.out+recovery.err, "same moment") {
-		o.checkOneMoment(a, died)
+		checkOneMoment()
 	}
 }
 
-// checkOneMoment checks that the volumes of an app lack the same writes from before a fault, if both were restored.
-func (o *operator) checkOneMoment(a *app, fault time.Time) {
-	var ends []time.Time
-	for _, t := range o.find(func(t dataset) bool { return t.app == a.name }) {
-		if i := slices.IndexFunc(t.rows, func(row string) bool { return timeOf(row).After(fault) }); i > 0 {
-			ends = append(ends, timeOf(t.rows[i-1]))
+// expectOneMoment is called before a fault. If both volumes of the app were restored, check fails if one of them lacks
+// a row that is no later than the other's last. Their last rows may differ, because one may not have been mounted.
+func (o *operator) expectOneMoment(a *app) (check func()) {
+	ofApp := func(t dataset) bool { return t.app == a.name }
+	fault, before := time.Now(), o.find(ofApp)
+	return func() {
+		var ends []time.Time
+		for _, t := range o.find(ofApp) {
+			if i := slices.IndexFunc(t.rows, func(row string) bool { return timeOf(row).After(fault) }); i > 0 {
+				ends = append(ends, timeOf(t.rows[i-1]))
+			}
 		}
-	}
-	if len(ends) == 2 && !ends[0].Equal(ends[1]) {
-		o.fail("the volumes of %s are from %s and %s", a.name, ends[0].Format("04:05"), ends[1].Format("04:05"))
+		if len(ends) != 2 || len(before) != 2 {
+			return
+		}
+		for i, t := range before {
+			isMissing := func(row string) bool { return timeOf(row).After(ends[i]) && !timeOf(row).After(ends[1-i]) }
+			if slices.ContainsFunc(t.rows, isMissing) {
+				o.fail("the volumes of %s are from %s and %s", a.name, ends[0].Format("04:05"), ends[1].Format("04:05"))
+			}
+		}
 	}
 }
 

@@ -104,12 +104,12 @@ func (o *operator) deleteBackups(volume string, ids ...string) {
 func TestRecoveryUsesTheLatestCommonMoment(t *testing.T) {
 	withPair(t, false, func(o *operator, db *app, home *Agent) {
 		o.must("volume backup now uploads_db")
-		died := time.Now()
+		checkOneMoment := o.expectOneMoment(db)
 		o.lose(home)
 		o.deleteBackups("uploads_db", o.backupsOf("uploads_db")[1])
 		o.shows("node recover -plan "+home.Name, "volume db-data_db has the newer backup "+o.backupsOf("db-data_db")[1])
 		o.must("node recover " + home.Name)
-		o.checkOneMoment(db, died)
+		checkOneMoment()
 	})
 }
 
@@ -202,12 +202,12 @@ func TestDisasters(t *testing.T) {
 func TestRecoveryKeepsToTheMomentThatOneVolumeHas(t *testing.T) {
 	withPair(t, false, func(o *operator, db *app, home *Agent) {
 		o.must("volume backup now uploads_db")
-		died := time.Now()
+		checkOneMoment := o.expectOneMoment(db)
 		o.lose(home)
 		o.must("volume restore db-data_db " + o.backupsOf("db-data_db")[2])
 		o.must("node recover " + home.Name)
 		o.runsOnlyOn(db, o.machineOf("db").Name)
-		o.checkOneMoment(db, died)
+		checkOneMoment()
 	})
 }
 
