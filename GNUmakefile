@@ -148,6 +148,8 @@ check-source:
 check-vet:
 	$(FAST_GO) vet -tags integration,rclone,compose,long ./...
 	for tags in integration integration,rclone,compose integration,long; do $(FAST_GO) vet -tags $$tags ./internal/test/e2e; done
+	@# The race detector's build leaves out the tagged files of this package. Compiling it that way takes minutes.
+	$(FAST_GO) vet $$(grep -L '^//go:build' internal/test/cubetest/*.go)
 
 check-static:
 	GOGC=200 $(GO) run $(STATICCHECK) -tags integration,rclone,compose,long ./...
