@@ -216,7 +216,10 @@ func (o *operator) preview(a *app) {
 	o.enter(fmt.Sprintf("namespace delete %s review--%d", o.maybeDetach(), o.r.IntN(2)))
 	idle, file := *a, filepath.Join(o.dir, "preview.hcl")
 	idle.paths = ""
-	o.Servers[0].check(os.WriteFile(file, []byte(idle.render(a.taskFile)), 0o600))
+	if idle.inner == "host" && !a.compose {
+		idle.inner = "" // Docker's host paths are refused in a preview, but those of the fake driver are not.
+	}
+	o.Servers[0].check(os.WriteFile(file, []byte(idle.render(idle.taskFile)), 0o600))
 	o.enter(fmt.Sprintf("run -namespace review -preview %d %s", o.r.IntN(2), file))
 }
 
