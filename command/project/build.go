@@ -59,6 +59,20 @@ func (r *Root) CopyBuild(ctx context.Context, dir, dockerfile string) (*Build, e
 // Close removes the copy.
 func (b *Build) Close() { _ = os.RemoveAll(b.temp) }
 
+// RemoveFunc takes the files for which unwanted returns true out of the copy, and returns their names within the
+// context. The project keeps them.
+func (b *Build) RemoveFunc(unwanted func(path string, entry fs.DirEntry) bool) (names []string, err error) {
+	err = filepath.WalkDir(b.Context, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() || !unwanted(path, entry) {
+			return err
+		}
+		name, _ := filepath.Rel(b.Context, path) // WalkDir only visits what is below the context.
+		names = append(names, name)
+		return os.Remove(path)
+	})
+	return names, err
+}
+
 // copyInstructions copies the Dockerfile and the ignore files. Docker would follow links there, so they become regular
 // files. As in BuildKit, the Dockerfile's own ignore file replaces that of the context.
 func (b *Build) copyInstructions(dir, dockerfile string) error {

@@ -233,7 +233,7 @@ func (b *build) run(ctx context.Context, s *cli.Session, files *Files) error {
 		return buildError(b.job, b.Build, "context", "%w", withAllowHint(err))
 	}
 	defer copied.Close()
-	settings, err := removeSettings(copied)
+	settings, err := copied.RemoveFunc(isSettingsFile) // The cluster's settings have the keys of the backup store.
 	if err != nil {
 		return buildError(b.job, b.Build, "context", "%w", err)
 	}

@@ -37,7 +37,7 @@ func TestSettingsBesideATaskFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer copied.Close()
-	if _, err := removeSettings(copied); err != nil {
+	if _, err := copied.RemoveFunc(isSettingsFile); err != nil {
 		t.Fatal(err)
 	}
 	inBuild := func(name string) bool { return cli.IsFile(filepath.Join(copied.Context, name)) }

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -71,20 +69,6 @@ func secretFiles(jobs ...*api.Job) (paths []string) {
 		}
 	}
 	return paths
-}
-
-// removeSettings takes the cluster's settings out of a build, because they have the keys of the backup store. It
-// returns the names of their files.
-func removeSettings(copied *project.Build) (names []string, err error) {
-	err = filepath.WalkDir(copied.Context, func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || !isSettingsFile(path, entry) {
-			return err
-		}
-		name, _ := filepath.Rel(copied.Context, path) // WalkDir only visits what is below the context.
-		names = append(names, name)
-		return os.Remove(path)
-	})
-	return names, err
 }
 
 // warnAboutCopiedSecrets only warns, because the Dockerfile may not copy the files, or may need them.

@@ -201,7 +201,8 @@ func TestOldCopyOfAWipedVolumeNamesTheNewerBackup(t *testing.T) {
 		o.lose(first)
 		o.expect(0, "node recover "+first.Name)
 		// The kernel dates files by the real clock.
-		first.check(filepath.WalkDir(filepath.Join(o.disks(), first.Name), func(path string, e fs.DirEntry, err error) error {
+		disk := filepath.Join(o.disks(), first.Name)
+		first.check(filepath.WalkDir(disk, func(path string, _ fs.DirEntry, err error) error {
 			if err != nil || !strings.Contains(path, "volumes/db-data_db") {
 				return err
 			}
