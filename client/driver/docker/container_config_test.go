@@ -204,6 +204,7 @@ func TestTakenPort(t *testing.T) {
 			"listen tcp4 127.0.0.2:20002: bind: address already in use": 20002,
 		"driver failed programming external connectivity on endpoint cube-1 (abc): Bind for 127.0.0.2:20001 failed: " +
 			"port is already allocated": 20001,
+		"failed to bind host port 127.0.0.1:20002/tcp: address already in use": 20002,
 		"address already in use": 20001,
 	} {
 		if got := takenPort(c, text); got != want {

@@ -68,7 +68,7 @@ func containerPort(c *driver.Config, p api.PortBinding) nat.Port {
 func takenPort(c *driver.Config, text string) int {
 	for _, p := range c.Ports {
 		for port := range p.HostPorts() {
-			for _, end := range []string{" ", ":"} {
+			for _, end := range []string{" ", ":", "/"} {
 				if strings.Contains(text, fmt.Sprintf(":%d%s", port, end)) {
 					return port
 				}
