@@ -134,8 +134,8 @@ ui: $(UI_PACKAGES) ## format the web UI's source and build it into website/dist
 	cd website/ui && npm run --silent format && npm run --silent build
 
 $(UI_PACKAGES): website/ui/package-lock.json
-	@printf '%s\n' v20.19 "$$(node --version)" | sort -CV && command -v npm >/dev/null || \
-		{ echo "The web UI needs Node.js 20.19 or later, with npm: https://nodejs.org/en/download" >&2; exit 1; }
+	@printf '%s\n' v26 "$$(node --version)" | sort -CV && command -v npm >/dev/null || \
+		{ echo "The web UI needs Node.js 26 or later, with npm: https://nodejs.org/en/download" >&2; exit 1; }
 	cd website/ui && npm ci --no-audit --no-fund
 
 .PHONY: check check-source check-vet check-static
