@@ -120,8 +120,7 @@ func probeWrites(dir string, sync bool) (time.Duration, error) {
 
 // writeFailure replaces the name of the temporary file in err with dir. It returns nil if err is nil.
 func writeFailure(dir string, err error) error {
-	var errno unix.Errno
-	if errors.As(err, &errno) {
+	if errno, ok := errors.AsType[unix.Errno](err); ok {
 		return fmt.Errorf("%s: %w", dir, errno)
 	}
 	return err

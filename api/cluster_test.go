@@ -5,8 +5,8 @@ import "testing"
 func TestRestartDefaultOfJSONJob(t *testing.T) {
 	const periodic = `{"Type": "batch", "Periodic": {}, "Tasks": `
 	for job, want := range map[string]Restart{
-		`{"Tasks": [{}]}`:                  DefaultRestart(),
-		`{"Type": "batch", "Tasks": [{}]}`: DefaultBatchRestart(),
+		`{"Tasks": [{}]}`:                                             DefaultRestart(),
+		`{"Type": "batch", "Tasks": [{}]}`:                            DefaultBatchRestart(),
 		`{"Type": "batch", "Tasks": [{"Restart": {"Attempts": -1}}]}`: DefaultRestart(),
 
 		periodic + `[{}]}`: DefaultPeriodicRestart(),

@@ -33,8 +33,8 @@ func ServiceNamespace(name string) Root {
 // namespace is in the caller's own.
 func SplitServiceName(own, name string) (namespace, short string) {
 	rest, ok := strings.CutSuffix(name, ".ns")
-	if i := strings.LastIndexByte(rest, '.'); ok && i >= 0 {
-		return rest[i+1:], rest[:i]
+	if service, namespace, found := strings.CutLast(rest, "."); ok && found {
+		return namespace, service
 	}
 	return own, name
 }

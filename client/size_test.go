@@ -44,8 +44,7 @@ func TestMemoryOfManyNodes(t *testing.T) {
 				}
 			})
 		}
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		idle := weigh()
 		goroutines := runtime.NumGoroutine()
 		for _, c := range clients {
@@ -53,8 +52,7 @@ func TestMemoryOfManyNodes(t *testing.T) {
 				s.place(c.NodeID(), shared, slot)
 			}
 		}
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		if _, n := engine.Count(); n != nodes*each {
 			t.Errorf("%d instances run, want %d", n, nodes*each)
 		}

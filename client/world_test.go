@@ -136,8 +136,7 @@ func (w *world) mine(addr string) bool {
 
 // after advances the clock.
 func (w *world) after(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 }
 
 func (w *world) owner() driver.Owner {

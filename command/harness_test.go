@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/charmbracelet/x/vt"
+	"charm.land/cvt"
 	"github.com/google/go-cmp/cmp"
 
 	"cube/api"
@@ -148,7 +148,7 @@ var colors = regexp.MustCompile("\x1b\\[[0-9;]*m")
 // screen returns the lines that the terminal shows after the output so far, including those that have scrolled away.
 func (p *terminal) screen() []string {
 	const history = 200
-	e := vt.NewEmulator(p.columns, history)
+	e := cvt.NewEmulator(p.columns, history)
 	_, _ = e.WriteString(strings.ReplaceAll(p.stdout.String(), "\n", "\r\n")) // as a terminal's driver does
 	if e.CursorHidden() {
 		p.t.Error("the cursor is hidden")

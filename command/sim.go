@@ -112,13 +112,13 @@ func parseSimArgs(ctx context.Context, s *cli.Session, variables *submit.Inputs,
 		case "drain":
 			what.Drain = arg
 		case "scale":
-			at := strings.LastIndexByte(arg, '=')
-			count, ok := parseInstanceCount(arg[at+1:])
-			if at < 1 || !ok {
+			name, number, _ := strings.CutLast(arg, "=")
+			count, ok := parseInstanceCount(number)
+			if name == "" || !ok {
 				return r, fmt.Errorf("invalid scale %.80q: use a name and a count from 0 to %d, such as web=12", arg,
 					api.MaxTaskInstances)
 			}
-			t, err := submit.FindTarget(ctx, s, arg[:at], cli.OneTask)
+			t, err := submit.FindTarget(ctx, s, name, cli.OneTask)
 			if err != nil {
 				return r, err
 			}

@@ -31,8 +31,7 @@ func (u user) volumesAre(want ...string) []*api.VolumeView {
 
 // waits lets virtual time pass.
 func (u user) waits(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 }
 
 func TestEachJobGetsItsOwnVolume(t *testing.T) {

@@ -23,8 +23,7 @@ func readConfig(b *body, t *api.Task, hidden *api.SensitiveValues) {
 	config := map[string]any{}
 	check := func(name string, v any, rng hcl.Range) {
 		if err := api.CheckOptions(t.Driver, map[string]any{name: v}); err != nil {
-			var fault *api.FieldError
-			if errors.As(err, &fault) {
+			if fault, ok := errors.AsType[*api.FieldError](err); ok {
 				err = fault.Err // Omit the field path, since the message already includes the source position.
 			}
 			b.p.addf(rng, "%s", err)

@@ -61,8 +61,7 @@ func (p *parser) readTemplates(b *body, t *api.Task) (list []api.Template) {
 		// The full list is checked later, when the task is validated. Comparing only the first few entries keeps
 		// parsing fast for very large files.
 		const compared = 64
-		var fault *api.FieldError
-		if errors.As(t.CheckTemplate(f, list[:min(len(list), compared)]), &fault) {
+		if fault, ok := errors.AsType[*api.FieldError](t.CheckTemplate(f, list[:min(len(list), compared)])); ok {
 			if fault.Path[0] == "destination" {
 				fault.Path[0] = pathKey
 			}

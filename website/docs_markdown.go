@@ -1,7 +1,6 @@
 package website
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"html/template"
@@ -9,13 +8,12 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/yuin/goldmark"
-	"github.com/yuin/goldmark/ast"
-	"github.com/yuin/goldmark/extension"
-	extast "github.com/yuin/goldmark/extension/ast"
-	"github.com/yuin/goldmark/renderer/html"
-	"github.com/yuin/goldmark/text"
-	"github.com/yuin/goldmark/util"
+	"github.com/yuin/goldmark/v2/ast"
+	"github.com/yuin/goldmark/v2/extension"
+	extast "github.com/yuin/goldmark/v2/extension/ast"
+	"github.com/yuin/goldmark/v2/parser"
+	"github.com/yuin/goldmark/v2/renderer/html"
+	"github.com/yuin/goldmark/v2/text"
 )
 
 // section is a heading and everything up to the next heading.
@@ -28,40 +26,45 @@ type section struct {
 
 // markdown renders the files in docs/. They are also read on GitHub, so their links and anchors must work both there
 // and on this site.
-type markdown struct{ goldmark.Markdown }
+type markdown struct {
+	parser   parser.Parser
+	renderer html.Renderer
+}
 
 func newMarkdown() markdown {
 	// The CSP forbids style attributes. Raw HTML is safe because the only input is our own documentation.
-	table := extension.NewTable(extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute))
-	return markdown{goldmark.New(
-		goldmark.WithExtensions(table, extension.DefinitionList), goldmark.WithRendererOptions(html.WithUnsafe()))}
+	table := extension.NewTableHTMLRenderer(extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute))
+	return markdown{
+		parser:   parser.New(parser.WithExtensions(extension.NewTableParser(), extension.NewDefinitionListParser())),
+		renderer: html.New(html.WithUnsafe(), html.WithExtensions(table, extension.NewDefinitionListHTMLRenderer())),
+	}
 }
 
 // render sets the title, sections and body of p. The source comes from the given file below docs/.
 func (m markdown) render(p *page, file string, source []byte) {
-	root := m.Parser().Parse(text.NewReader(source))
+	root := m.parser.Parse(source)
 	p.Sections = anchorSections(root, source)
 	p.Title = p.Sections[0].Heading
 	for _, n := range descendants(root) {
 		switch n := n.(type) {
 		case *ast.Heading:
-			linkToItself(n)
+			linkToItself(n, source)
 		case *ast.Link:
 			resolveLink(n, file, source)
 		case *ast.Image:
-			n.Destination = []byte(imagesURL + path.Base(string(n.Destination)))
-		case *ast.FencedCodeBlock:
-			code := codeBlock(string(n.Language(source)), string(n.Lines().Value(source)))
-			n.Parent().ReplaceChild(n.Parent(), n, rawHTML(code))
+			n.Destination = destination(imagesURL + path.Base(n.Destination.Value(source)))
+		case *ast.CodeBlock:
+			language, _ := n.Language(source)
+			n.Parent().ReplaceChild(n, rawHTML(codeBlock(language, n.Value.Str(source))))
 		case *extast.Table:
 			labelCells(n, source)
 			// With tabindex, a table that is wider than the screen can be scrolled with the keyboard.
-			n.Parent().InsertBefore(n.Parent(), n, rawHTML(`<div class="table" tabindex="0">`))
-			n.Parent().InsertAfter(n.Parent(), n, rawHTML("</div>\n"))
+			n.Parent().InsertBefore(n, rawHTML(`<div class="table" tabindex="0">`))
+			n.Parent().InsertAfter(n, rawHTML("</div>\n"))
 		}
 	}
 	var body strings.Builder
-	_ = m.Renderer().Render(&body, source, root) // Writing to a strings.Builder can't fail.
+	_ = m.renderer.Render(&body, source, root) // Writing to a strings.Builder can't fail.
 	p.Body = template.HTML(body.String())
 }
 
@@ -81,7 +84,7 @@ func anchorSections(root ast.Node, source []byte) []section {
 		if uses[s.Anchor] > 1 {
 			s.Anchor = fmt.Sprint(s.Anchor, "-", uses[s.Anchor]-1)
 		}
-		heading.SetAttributeString("id", s.Anchor)
+		heading.SetAttribute("id", literal(s.Anchor))
 		sections = append(sections, s)
 	}
 	return sections[min(1, len(sections)-1):] // Pages begin with their title, so nothing precedes the first heading.
@@ -99,19 +102,22 @@ func slug(heading string) string {
 	}, heading)
 }
 
-func linkToItself(h *ast.Heading) {
-	if id, ok := h.AttributeString("id"); ok && h.Level > 1 {
-		h.InsertBefore(h, h.FirstChild(), rawHTML(fmt.Sprintf(`<a href="#%s">`, id)))
-		h.AppendChild(h, rawHTML("</a>"))
+func linkToItself(h *ast.Heading, source []byte) {
+	if id, ok := h.Attribute("id"); ok && h.Level > 1 {
+		h.InsertBefore(h.FirstChild(), rawHTML(`<a href="#`+id.Value(source)+`">`))
+		h.AppendChild(rawHTML("</a>"))
 	}
 }
 
 // labelCells copies each column's header to its cells, because a row's cells are stacked vertically on phones.
 func labelCells(table *extast.Table, source []byte) {
-	for row := table.FirstChild().NextSibling(); row != nil; row = row.NextSibling() {
+	for _, row := range descendants(table) {
+		if row.Kind() != extast.KindTableRow {
+			continue
+		}
 		header := table.FirstChild().FirstChild()
 		for cell := row.FirstChild(); cell != nil && header != nil; cell = cell.NextSibling() {
-			cell.SetAttributeString("data-label", plainText(header, source))
+			cell.SetAttribute("data-label", literal(plainText(header, source)))
 			header = header.NextSibling()
 		}
 	}
@@ -120,14 +126,15 @@ func labelCells(table *extast.Table, source []byte) {
 // resolveLink rewrites a link to another Markdown file so that it points to the corresponding page. The source code
 // isn't part of the site, so links to source files are replaced with the file name.
 func resolveLink(link *ast.Link, from string, source []byte) {
-	if bytes.Contains(link.Destination, []byte("://")) {
+	target := link.Destination.Value(source)
+	if strings.Contains(target, "://") {
 		return
 	}
-	file, anchor, _ := strings.Cut(string(link.Destination), "#")
+	file, anchor, _ := strings.Cut(target, "#")
 	file = path.Join(path.Dir(from), cmp.Or(file, path.Base(from)))
 	if strings.HasPrefix(file, "..") {
 		name := sourceFile(plainText(link, source), path.Join("website/docs", file))
-		link.Parent().ReplaceChild(link.Parent(), link, rawHTML(name))
+		link.Parent().ReplaceChild(link, rawHTML(name))
 		return
 	}
 	name := strings.TrimSuffix(path.Base(file), ".md")
@@ -135,7 +142,7 @@ func resolveLink(link *ast.Link, from string, source []byte) {
 	if command, ok := commandURL(anchor); ok && name == commandsPage {
 		url = command
 	}
-	link.Destination = []byte(url)
+	link.Destination = destination(url)
 }
 
 func sourceFile(label, file string) string {
@@ -149,16 +156,18 @@ func sourceFile(label, file string) string {
 func plainText(root ast.Node, source []byte) string {
 	var out []byte
 	for _, n := range descendants(root) {
-		if n.Type() == ast.TypeBlock {
+		if _, ok := n.(ast.BlockNode); ok {
 			out = append(out, ' ')
 		}
 		switch n := n.(type) {
-		case *ast.FencedCodeBlock:
-			out = append(out, n.Lines().Value(source)...)
+		case *ast.CodeBlock:
+			out = append(out, n.Value.Str(source)...)
+		case *ast.CodeSpan:
+			out = append(out, n.Value.Value(source)...)
 		case *ast.AutoLink:
-			out = append(out, n.Label(source)...)
+			out = append(out, n.Label.Value(source)...)
 		case *ast.Text:
-			out = append(out, util.UnescapePunctuations(n.Value(source))...)
+			out = append(out, n.Value.Value(source)...)
 			if n.SoftLineBreak() {
 				out = append(out, ' ')
 			}
@@ -176,8 +185,11 @@ func descendants(root ast.Node) []ast.Node {
 	return nodes
 }
 
-func rawHTML(markup string) ast.Node {
-	n := ast.NewString([]byte(markup))
-	n.SetCode(true) // goldmark writes such strings without escaping them.
-	return n
+func rawHTML(markup string) ast.Node { return ast.NewRawHTML(literal(markup)) }
+
+// literal returns a value in which backslashes and entities have no special meaning.
+func literal(s string) text.MultiLineValue { return text.NewMultiLineValue(s, text.IdentityDecoder) }
+
+func destination(url string) text.SingleLineValue {
+	return text.NewSingleLineValue(url, text.IdentityDecoder)
 }

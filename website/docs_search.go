@@ -63,7 +63,7 @@ func normalize(text string) string {
 // machines" finds "Add a machine".
 func searchTerms(query string) (terms []string) {
 	const filler = " a an the to of in on for and or is are do does how what i my can with "
-	for _, word := range strings.Fields(normalize(query)) {
+	for word := range strings.FieldsSeq(normalize(query)) {
 		if strings.Contains(filler, " "+word+" ") {
 			continue
 		}
@@ -182,7 +182,7 @@ type snippetWord struct {
 // Words splits the snippet so that the results page can mark the words that match the query.
 func (r searchResult) Words(query string) (words []snippetWord) {
 	terms := searchTerms(query)
-	for _, word := range strings.Fields(r.Snippet) {
+	for word := range strings.FieldsSeq(r.Snippet) {
 		words = append(words, snippetWord{word, countTerms(normalize(word), terms) > 0})
 	}
 	return words

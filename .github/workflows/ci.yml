@@ -16,11 +16,11 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-go@v6
         with:
-          go-version: "~1.26.6"
+          go-version: "1.27"
           cache: false # .ci/run has caches of its own
       - uses: actions/setup-node@v5
         with:
-          node-version: 22
+          node-version: 26
       # Ubuntu's chromium package only installs a snap, so use the runner's Chrome.
       - run: sudo env "PATH=$PATH" CI=true "CHROMIUM=$(command -v google-chrome)" .ci/run
 
@@ -32,14 +32,14 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-go@v6
         with:
-          go-version: "~1.26.6"
+          go-version: "1.27"
           check-latest: true
       - name: Fail if Cube calls vulnerable code
         env:
           # These advisories are about the Docker daemon, which Cube doesn't link. See SECURITY.md.
           ACCEPTED: GO-2026-4883 GO-2026-4887 GO-2026-5617 GO-2026-5668 GO-2026-5746
         run: |
-          go run golang.org/x/vuln/cmd/govulncheck@v1.10.0 -format json ./... >report.json
+          go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 -format json ./... >report.json
           jq -ers --arg accepted "$ACCEPTED" '
             ([.[].finding | select(.trace[0].function) | .osv] | unique) - ($accepted | split(" "))
             | ("https://pkg.go.dev/vuln/" + .[]), length == 0' report.json

@@ -190,9 +190,7 @@ func (p *Pool) isAlone() bool { return p.list.NumMembers() <= 1 }
 func (p *Pool) joinAll(ctx context.Context, targets []string) (reached int, failed []joinError) {
 	results := make(chan joinError, len(targets))
 	for _, t := range targets {
-		p.joins.Add(1)
-		go func() {
-			defer p.joins.Done()
+		p.joins.Go(func() {
 			var err error
 			if t == p.addr {
 				err = errors.New("this is the agent's own address")
@@ -200,7 +198,7 @@ func (p *Pool) joinAll(ctx context.Context, targets []string) (reached int, fail
 				err = p.joinOne(t)
 			}
 			results <- joinError{t, err}
-		}()
+		})
 	}
 	for range targets {
 		select {
@@ -279,8 +277,8 @@ func splitPort(a string) (host, port string) {
 // repeat the address.
 func rootCause(err error) string {
 	s := strings.TrimSpace(err.Error())
-	if i := strings.LastIndex(s, ": "); i >= 0 {
-		s = s[i+2:]
+	if _, last, ok := strings.CutLast(s, ": "); ok {
+		return last
 	}
 	return s
 }

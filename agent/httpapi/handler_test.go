@@ -429,7 +429,7 @@ func TestBadRequests(t *testing.T) {
 		{name: "wrong type", method: "POST", path: "/v1/jobs", body: `{"Source":7}`, status: 400,
 			says: "Source must be a string, got number"},
 		{name: "wrong type inside", method: "POST", path: "/v1/jobs", body: `{"Job":{"Tasks":[{"Count":"many"}]}}`,
-			status: 400, says: "Job.Tasks.Count must be a 64-bit integer, got string"},
+			status: 400, says: "Job.Tasks.0.Count must be a 64-bit integer, got string"},
 		{name: "too large a number", method: "POST", path: "/v1/jobs", body: `{"Job":{"Tasks":[{"Count":1e400}]}}`,
 			status: 400, says: "got number 1e400"},
 		{name: "a list", method: "POST", path: "/v1/jobs", body: `[1]`, status: 400,

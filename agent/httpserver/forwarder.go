@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"net/http"
 	"strconv"
 	"sync/atomic"
@@ -192,9 +193,7 @@ func copyResponse(w http.ResponseWriter, r *http.Request, resp *http.Response) {
 		httpio.ForwardUpgrade(w, r, resp)
 		return
 	}
-	for k, v := range resp.Header {
-		w.Header()[k] = v
-	}
+	maps.Copy(w.Header(), resp.Header)
 	w.WriteHeader(resp.StatusCode)
 	control := http.NewResponseController(w)
 	if resp.ContentLength < 0 {
@@ -284,8 +283,7 @@ func (b *senderBody) Read(p []byte) (int, error) {
 
 // bodyError returns the API error for a request body that could not be read.
 func bodyError(err error) error {
-	var tooLarge *http.MaxBytesError
-	if errors.As(err, &tooLarge) {
+	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return api.Errorf(api.CodeTooLarge, "the request body must not exceed %d bytes", tooLarge.Limit)
 	}
 	return api.Errorf(api.CodeInvalid, "failed to read request body: %w", err)

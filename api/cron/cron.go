@@ -76,7 +76,7 @@ func Parse(text string) (*Schedule, error) {
 	var s Schedule
 	for i, to := range []*uint64{&s.minutes, &s.hours, &s.days, &s.months, &s.weekdays} {
 		f := fields()[i]
-		for _, part := range strings.Split(parts[i], ",") {
+		for part := range strings.SplitSeq(parts[i], ",") {
 			set, err := f.parse(part)
 			if err != nil {
 				return nil, err

@@ -82,7 +82,7 @@ func TestNext(t *testing.T) {
 			continue
 		}
 		at := instantOf(t, c.after)
-		for _, want := range strings.Fields(c.want) {
+		for want := range strings.FieldsSeq(c.want) {
 			at = s.Next(at, zone(t, c.zone))
 			if !at.Equal(instantOf(t, want)) {
 				t.Errorf("%s in %s after %s is due at %s, want %s", c.line, c.zone, c.after, at.Format(time.RFC3339),

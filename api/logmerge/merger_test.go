@@ -87,8 +87,7 @@ func TestSlowReaderCostsNoMemory(t *testing.T) {
 		}
 		done := make(chan error)
 		go func() { done <- m.run(ctx) }()
-		time.Sleep(time.Hour)
-		synctest.Wait()
+		synctest.Sleep(time.Hour)
 		for n, lines := range taken {
 			if lines > min(mergeBuffer/max(1, sizes[n]), mergeLines)+2 {
 				t.Errorf("%d lines of stream %d were taken that nobody has read", lines, n)

@@ -112,7 +112,7 @@ func Join(reasons ...Reason) Reason {
 // Parts decodes r into its codes and their arguments.
 func Parts(r Reason) []Part {
 	var parts []Part
-	for _, text := range strings.Split(strings.TrimSuffix(string(r), string(partEnd)), string(partEnd)) {
+	for text := range strings.SplitSeq(strings.TrimSuffix(string(r), string(partEnd)), string(partEnd)) {
 		if text == "" {
 			continue
 		}

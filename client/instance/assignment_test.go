@@ -117,5 +117,3 @@ func TestApplyDirective(t *testing.T) {
 		}
 	}
 }
-
-func ptr[T any](v T) *T { return &v }

@@ -45,11 +45,11 @@ func TestAdopt(t *testing.T) {
 			StagePending, 3, "", 1},
 		{"the state file is lost", nil, []driver.Instance{in(4, false), in(5, true)}, StageRunning, 5, "i5", 1},
 		{"the state file is lost, and it has ended", nil, []driver.Instance{in(5, false)}, StagePending, 6, "", 1},
-		{"wanted gone", ptr(with(look, func(a *State) { a.StopReason = "stopped" })),
+		{"wanted gone", new(with(look, func(a *State) { a.StopReason = "stopped" })),
 			[]driver.Instance{in(2, true)}, StageStopping, 2, "i2", 0},
-		{"stopped and missing", ptr(with(look, func(a *State) { a.StopReason = "stopped" })), nil,
+		{"stopped and missing", new(with(look, func(a *State) { a.StopReason = "stopped" })), nil,
 			StageTerminal, 3, "", 0},
-		{"already terminal", ptr(with(run(2), func(a *State) { a.finish(api.PhaseFailed, ""); a.Old = nil })),
+		{"already terminal", new(with(run(2), func(a *State) { a.finish(api.PhaseFailed, ""); a.Old = nil })),
 			[]driver.Instance{in(2, true)}, StageTerminal, 2, "", 1},
 	} {
 		a := *cmp.Or(c.known, &State{})

@@ -126,7 +126,7 @@ func (s *sender) retryBacklog(ctx context.Context, job jobKey, b *backlog) {
 // postpone reports that a job is rate-limited and schedules the next attempt for its backlog.
 func (s *sender) postpone(job jobKey, limited *rateLimited) {
 	s.status.failed(s.log, s.current,
-		fmt.Errorf("job %q in namespace %q is rate-limited: %w", job.name, job.namespace, limited))
+		fmt.Errorf("job %q in namespace %q is rate-limited: %w", job.name, job.namespace, limited.error))
 	b := s.backlogs[job]
 	b.retryAt = time.Now().Add(max(retryDelay(b.failures), limited.wait))
 	b.failures = min(b.failures+1, maxBatchHalvings)

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -273,8 +274,7 @@ func (u *unpacker) setAttributes(name string, h *tar.Header) error {
 
 // finish applies directory ownership, modes and timestamps bottom-up, then syncs the file system.
 func (u *unpacker) finish(dir string) error {
-	for i := len(u.order) - 1; i >= 0; i-- {
-		name := u.order[i]
+	for _, name := range slices.Backward(u.order) {
 		if err := u.setOwner(name, u.dirs[name]); err != nil {
 			return err
 		}

@@ -16,8 +16,7 @@ var errIsDirectory = errors.New("is a directory")
 // PlainPathError strips the operation and path from an fs.PathError, because callers already include the path in their
 // message.
 func PlainPathError(err error) error {
-	var p *fs.PathError
-	if errors.As(err, &p) {
+	if p, ok := errors.AsType[*fs.PathError](err); ok {
 		return p.Err
 	}
 	return err

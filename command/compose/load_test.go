@@ -136,7 +136,7 @@ func TestBadProjectsGetOneLine(t *testing.T) {
 		{"include: [compose.yaml]", "cycle"},
 		{"services: {web: {extends: {service: web, file: ../private/a.yml}}}", outside},
 		{"jobs: {web: {extends: {service: web, file: ../private/a.yml}}}", outside},
-		{"services: {web: {extends: {service: web, file: [a]}}}", "wrong type"},
+		{"services: {web: {extends: {service: web, file: [a]}}}", "must be a string"},
 		{"include: [{path: sub/a.yml, env_file: /none/../proc/self/environ}]", outside},
 		{"include: [{env_file: ../private/.env}]", "path"},
 		{"<<: {include: [../private/a.yml]}", "plain text"},

@@ -37,8 +37,7 @@ func TestServerBehindNode(t *testing.T) {
 			}
 			registered <- resp
 		}()
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		select {
 		case <-registered:
 			t.Fatal("the registration was answered from an older state")

@@ -36,5 +36,5 @@ func storedSize(record []byte) int64 {
 	const envelope = `{"log":,"stream":"stdout","time":"2006-01-02T15:04:05.000000000Z"}` + "\r\n"
 	quoted, _ := json.Marshal(string(record)) // A string can always be encoded.
 	// The engine has replaced each invalid byte with an escape, which is three bytes longer than its character.
-	return int64(len(envelope) + len(quoted) + 3*bytes.Count(record, []byte("\ufffd")) + 1)
+	return int64(len(envelope) + len(quoted) + 3*bytes.Count(quoted, []byte("\ufffd")) + 1)
 }

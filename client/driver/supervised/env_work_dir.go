@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -52,9 +53,7 @@ func prepareOnHost(c *driver.Config, s *Spec) error {
 			dir = home
 		}
 	}
-	for k, v := range c.Env {
-		env[k] = v
-	}
+	maps.Copy(env, c.Env)
 	if dir == "" {
 		dir = filepath.Join(c.Dir, "work")
 		if err := os.MkdirAll(dir, 0o700); err != nil {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"strings"
@@ -149,9 +150,7 @@ func environmentOf(run *Run) (map[string]string, error) {
 }
 
 func merge(env, more map[string]string) map[string]string {
-	for k, v := range more {
-		env[k] = v
-	}
+	maps.Copy(env, more)
 	return env
 }
 

@@ -26,7 +26,7 @@ func TestForgedHeaders(t *testing.T) {
 	e := newEdge(t)
 	e.serve(says(""))
 	c := e.dial().send(getHead)
-	for _, name := range strings.Fields(`X-Forwarded-For X-Real-IP X_Forwarded_For X.Forwarded.For Forwarded Proxy
+	for name := range strings.FieldsSeq(`X-Forwarded-For X-Real-IP X_Forwarded_For X.Forwarded.For Forwarded Proxy
 		X-Forwarded-Host X-Forwarded-Proto X-Forwarded-Prefix X-Forwarded-Port True-Client-IP X-Original-URL`) {
 		c.send(name + ": 192.0.2.6\r\n")
 	}

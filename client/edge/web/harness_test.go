@@ -28,7 +28,10 @@ import (
 // patience is the wall-clock timeout for every wait.
 const patience = 70 * time.Second
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	// net/http sleeps for half a second before it closes some connections, which is longer than goleak waits.
+	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("net/http.(*conn).closeWriteAndWait"))
+}
 
 // edge is a proxy on loopback. It starts with one route, from web.test to the service "web".
 type edge struct {

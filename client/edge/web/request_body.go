@@ -23,6 +23,8 @@ func (x *exchange) readBody() (err error) {
 	s := &bodyStream{source: x.in.Body, control: http.NewResponseController(x.w), untimed: x.isGRPC(),
 		frames: x.client.frames.Load(), charge: &x.charge}
 	x.body.stream = s
+	// ReverseProxy closes the body at the end. That would wait for a pending Read, and so hold back the response.
+	x.in.Body = io.NopCloser(x.in.Body)
 	if length < 0 || length > maxBufferedBody {
 		return s.control.EnableFullDuplex() // The instance may respond before the body ends.
 	}

@@ -72,7 +72,8 @@ func TestStalledClients(t *testing.T) {
 			if strings.HasPrefix(request, "GET") { // complete, so the connection is merely idle
 				want = 75
 			}
-			equal(t, "seconds", secondsSince(began), want)
+			// Round down, because net/http waits half a second before it closes a connection with an unread body.
+			equal(t, "seconds", int(time.Since(began).Seconds()), want)
 		})
 	}
 }

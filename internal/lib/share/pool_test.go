@@ -40,7 +40,7 @@ func TestHoldersTakeTurns(t *testing.T) {
 		var p Pool
 		var all sync.WaitGroup
 		order := ""
-		for _, holder := range strings.Split("aaaabbc", "") {
+		for holder := range strings.SplitSeq("aaaabbc", "") {
 			all.Go(func() {
 				if p.Wait(t.Context(), holder, Fixed(1, 1)) == nil {
 					order += holder

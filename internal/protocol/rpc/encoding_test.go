@@ -37,9 +37,9 @@ func fill(v reflect.Value, r *rand.Rand) {
 		v.Set(reflect.New(v.Type().Elem()))
 		fill(v.Elem(), r)
 	case reflect.Struct:
-		for i := range v.NumField() {
-			if v.Field(i).CanSet() {
-				fill(v.Field(i), r)
+		for _, field := range v.Fields() {
+			if field.CanSet() {
+				fill(field, r)
 			}
 		}
 	case reflect.Slice:

@@ -28,8 +28,8 @@ type watchMessage struct {
 }
 
 func (m watchMessage) String() string {
-	return fmt.Sprintf("body=%s stale=%v lines=%s end=%v error=%s: %s", m.Body, m.Stale, m.Lines, m.End, m.Error.Code,
-		m.Error.Message)
+	return fmt.Sprintf("body=%s stale=%v lines=%s end=%v error=%s: %s", string(m.Body), m.Stale, m.Lines, m.End,
+		m.Error.Code, m.Error.Message)
 }
 
 // tab is a client of /v1/watch that records everything it receives.

@@ -125,7 +125,7 @@ func badRequests() []badRequest {
 		{"a field of a task twice", post("/v1/jobs", job(`"Count":1,"Env":{"A":"1","B":"2"},"Count":100000`)),
 			`duplicate key "Count"`},
 		{"an unknown field", post("/v1/jobs", `{"Sauce":"x"}`), `unknown field "Sauce"`},
-		{"a deep list", post("/v1/jobs", `{"Job":{"Meta":`+strings.Repeat("[", 50_000)), "list items"},
+		{"a deep list", post("/v1/jobs", `{"Job":{"Meta":`+strings.Repeat("[", 50_000)), "max depth"},
 		{"a huge number", post("/v1/jobs", job(`"Count":1e400`)), "1e400"},
 		{"a number too large", post("/v1/jobs", job(`"Count":9223372036854775808`)), "9223372036854775808"},
 		{"count below zero", post("/v1/jobs", job(`"Count":-1`)), "count must be between 0 and 100000, got -1"},

@@ -418,7 +418,7 @@ func steady(s string) string {
 		clear(last)
 		logs = nil
 	}
-	for _, line := range strings.Split(s, "\n") {
+	for line := range strings.SplitSeq(s, "\n") {
 		fields := strings.Fields(line)
 		if len(fields) > 2 && strings.HasPrefix(line, " TIME ") {
 			last[fields[1]] = line

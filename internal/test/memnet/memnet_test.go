@@ -303,8 +303,7 @@ func TestPackets(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			time.Sleep(time.Second)
-			synctest.Wait()
+			synctest.Sleep(time.Second)
 			for {
 				select {
 				case p := <-b.PacketCh():

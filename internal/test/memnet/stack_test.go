@@ -127,8 +127,7 @@ func TestRaftLeaderChanges(t *testing.T) {
 				}
 			}
 			n.Heal()
-			time.Sleep(5 * time.Second)
-			synctest.Wait()
+			synctest.Sleep(5 * time.Second)
 		}
 		for _, v := range all {
 			if got := v.fsm.count(); got < acked {

@@ -8,7 +8,7 @@ import (
 )
 
 // resticModule is not in go.mod, for the same reason as nfpmCommand.
-const resticModule = "github.com/restic/restic@v0.18.1"
+const resticModule = "github.com/restic/restic@v0.20.0"
 
 // compileRestic returns the files that the server image needs to check and prune volume backups.
 func (b build) compileRestic(ctx context.Context, p platform, binary string) ([]entry, error) {

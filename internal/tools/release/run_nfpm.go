@@ -9,8 +9,7 @@ import (
 )
 
 // nfpmCommand is not in go.mod, so that its dependencies can't affect the module versions that Cube is built with.
-// Newer nfpm releases require Go 1.27.
-const nfpmCommand = "github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0"
+const nfpmCommand = "github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.1"
 
 // installNFPM builds nfpm into dir and returns its path. A copy on PATH isn't used, because another version would
 // produce different bytes.

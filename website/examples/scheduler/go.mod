@@ -1,6 +1,6 @@
 module scheduler
 
-go 1.26.6
+go 1.27.0
 
 require cube v0.0.0
 

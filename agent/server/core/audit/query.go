@@ -139,8 +139,7 @@ func (s *Service) verifyFiles(ctx context.Context, head *api.AuditHead) (*api.Au
 	if err == nil {
 		err = s.files.refusals.Verify(ctx)
 	}
-	var damage *auditlog.Damage
-	if errors.As(err, &damage) {
+	if damage, ok := errors.AsType[*auditlog.Damage](err); ok {
 		return &api.AuditCopy{Status: api.AuditDamaged, Seq: damage.Seq, Problem: damage.Error()}, nil
 	}
 	return &api.AuditCopy{Status: api.AuditIntact}, err

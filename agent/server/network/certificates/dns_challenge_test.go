@@ -54,8 +54,7 @@ func TestRecordOfARemovedRouteIsRetriedThenReported(t *testing.T) {
 		if l.Machine.Snapshot().ACMEHost("b.test").Record.FailedDeletes < 2 {
 			t.Error("the deletion is not being retried")
 		}
-		time.Sleep(2 * day)
-		synctest.Wait()
+		synctest.Sleep(2 * day)
 		if strings.Count(log.String(), row.Record.Name) != 1 {
 			t.Errorf("want one warning, got %q", log.String())
 		}

@@ -84,8 +84,7 @@ func (l *soleLeader) submit(t *testing.T, job string) {
 	if err := l.apply(submission(job)); err != nil {
 		t.Fatal(err)
 	}
-	time.Sleep(time.Second)
-	synctest.Wait()
+	synctest.Sleep(time.Second)
 }
 
 func submission(job string) fsm.Body {
@@ -101,8 +100,7 @@ func TestRetryAfterDelaysTheNextAttempt(t *testing.T) {
 		l := startLeader(t, api.Webhook{Name: "ops", URL: "http://10.0.0.2/busy",
 			On: api.NotifyEvents()})
 		l.submit(t, "first")
-		time.Sleep(150 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(150 * time.Second)
 		if len(l.received) != 2 {
 			t.Errorf("got %d attempts in 150 seconds, want 2", len(l.received))
 		}
@@ -117,8 +115,7 @@ func TestSkippedEventsAreRarelyCommitted(t *testing.T) {
 		for i := range events {
 			l.submit(t, fmt.Sprint("unwanted", i))
 		}
-		time.Sleep(2 * time.Hour)
-		synctest.Wait()
+		synctest.Sleep(2 * time.Hour)
 		commits, queued := l.commits, len(l.Machine.Snapshot().NotificationsAfter(0))
 		if commits != 2 || queued != 5 || len(l.received) != 0 {
 			t.Errorf("got %d commits, %d queued events and the messages %q", commits, queued, l.received)

@@ -254,10 +254,7 @@ func (s *Service) resolveGrantee(ctx context.Context, who string) (api.Caller, e
 // resolveLocalUser looks up a Unix user on the server that has the account, since user IDs differ from machine to
 // machine.
 func (s *Service) resolveLocalUser(ctx context.Context, text string) (api.Caller, error) {
-	name, server := text, ""
-	if at := strings.LastIndexByte(text, '@'); at >= 0 {
-		name, server = text[:at], text[at+1:]
-	}
+	name, server, _ := strings.CutLast(text, "@")
 	if caller, _ := api.CallerFrom(ctx); server == "" && caller.Method == api.AuthSocket {
 		_, server, _ = strings.Cut(caller.Subject, "@")
 	}

@@ -2,6 +2,7 @@ package autoscale
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"cube/api"
@@ -145,8 +146,7 @@ func (in *scaleInput) busiest(s usageSample) (highest scaleMetric) {
 // condition. Otherwise, it returns nil.
 func (in *scaleInput) sustained(period time.Duration, condition func(usageSample) bool) []usageSample {
 	next := in.now
-	for i := len(in.samples) - 1; i >= 0; i-- {
-		s := in.samples[i]
+	for i, s := range slices.Backward(in.samples) {
 		hasGap := s.missing || s.measured == 0 || next.Sub(s.at) > maxSampleGap
 		if hasGap || !condition(s) {
 			return nil

@@ -145,8 +145,7 @@ func cloneJob(j *api.Job) (*api.Job, error) {
 // and the clients enforce the nodes' allowlists.
 func checkNodeAccess(snapshot *fsm.Snapshot, jobs ...*api.Job) error {
 	for _, j := range jobs {
-		var field *api.FieldError
-		if errors.As(j.CheckNodeAccess(snapshot.Nodes()), &field) {
+		if field, ok := errors.AsType[*api.FieldError](j.CheckNodeAccess(snapshot.Nodes())); ok {
 			return view.ErrorInFile(api.CodeForbidden, j, field)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -314,8 +315,8 @@ func (c *Cluster) Stop() error {
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
 	var errs []error
-	for i := len(c.servers) - 1; i >= 0; i-- {
-		if p := c.servers[i].process; p != nil {
+	for _, server := range slices.Backward(c.servers) {
+		if p := server.process; p != nil {
 			errs = append(errs, p.Stop(ctx))
 		}
 	}

@@ -105,6 +105,5 @@ func (c *Cluster) Report(health api.HealthStatus) {
 
 // Sleep lets virtual time pass, and waits until the loop is idle.
 func (c *Cluster) Sleep(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 }
