@@ -17,6 +17,7 @@ import (
 	"cube/client/edge/outcome"
 	"cube/client/edge/table"
 	"cube/internal/lib/signal"
+	"cube/internal/model"
 	"cube/internal/protocol/rpc"
 	"cube/internal/test/memnet"
 	"cube/internal/test/tier"
@@ -77,8 +78,8 @@ type site struct {
 	leave   func()
 	version uint64
 	errors  [64]atomic.Int32 // in percent, by version
-	// The number of failed requests since the last that was served, and its highest value.
-	failedInARow, longestOutage atomic.Int32
+	// The number of failed requests, and of those for which the edge had no instance without errors to choose.
+	failed, doomed atomic.Int32
 }
 
 func withSite(t *testing.T, servers int, test func(*testing.T, *site)) {
@@ -95,14 +96,23 @@ func withSite(t *testing.T, servers int, test func(*testing.T, *site)) {
 			case b == nil:
 				return api.OutcomeNoInstance
 			case random.Int32N(100) < s.errors[b.Version()].Load():
-				s.longestOutage.Store(max(s.longestOutage.Load(), s.failedInARow.Add(1)))
+				s.failed.Add(1)
+				if !s.hasWorkingInstance(t.Context()) {
+					s.doomed.Add(1)
+				}
 				return api.OutcomeError
 			}
-			s.failedInARow.Store(0)
 			return api.OutcomeServed
 		})
 		time.Sleep(20 * time.Second)
 		test(t, s)
+	})
+}
+
+func (s *site) hasWorkingInstance(ctx context.Context) bool {
+	service, err := s.edge.Lookup(ctx, s.edge.Ingress().Routes[0].Service)
+	return err == nil && slices.ContainsFunc(service.Spec().Endpoints, func(e model.Endpoint) bool {
+		return e.State == model.EndpointHealthy && s.errors[e.Version].Load() == 0
 	})
 }
 
@@ -281,8 +291,8 @@ func TestBrokenVersionNeverGetsAllVisitors(t *testing.T) {
 			s.deploy(c.count, 0, update, api.DeploymentSuccessful)
 			time.Sleep(10 * time.Second)
 			s.deploy(c.count, 100, update, api.DeploymentReverted)
-			if n := s.longestOutage.Load(); n == 0 || n > 15 {
-				t.Errorf("%+v: %d requests in a row have failed", c, n)
+			if failed, doomed := s.failed.Load(), s.doomed.Load(); failed == 0 || doomed > 0 {
+				t.Errorf("%+v: %d requests have failed, %d of them with no working instance left", c, failed, doomed)
 			}
 		})
 	}

@@ -26,8 +26,9 @@ const (
 	// many of them have failed.
 	requestWait = 10 * time.Second
 	suspectWait = time.Minute
-	// A task's last old instance waits up to trialWait for the first requests to a new one, or else up to suspectWait.
-	trialWait = 5 * time.Second
+	// A task's last old instance waits up to trialWait for the first requests to a new one, and up to suspectWait if
+	// they fail. trialWait lasts as long as the edges' slow start, in whose first half a new instance may get none.
+	trialWait = 10 * time.Second
 	// reconnectTime is how long a program may need to notice that another task of its job is back.
 	reconnectTime = 3 * time.Second
 	// minBaseline is the number of samples below which those of earlier versions are added.
@@ -231,6 +232,9 @@ func (w *trafficWatch) compare(ctx context.Context, s *fsm.Snapshot, d *model.De
 		switch {
 		case c.Suspect() && stillFails(next):
 			f.wait = suspectWait
+			f.trials[t.Name] = min(suspectWait, t.Update.ProgressDeadline/2)
+		case busy && !c.Tried() && c.Failed > 0:
+			f.wait = max(f.wait, requestWait)
 			f.trials[t.Name] = min(suspectWait, t.Update.ProgressDeadline/2)
 		case busy && !c.Tried():
 			f.wait = max(f.wait, requestWait)
