@@ -27,7 +27,7 @@ const (
 	requestWait = 10 * time.Second
 	suspectWait = time.Minute
 	// A task's last old instance waits up to trialWait for the first requests to a new one, and up to suspectWait if
-	// they fail. trialWait lasts as long as the edges' slow start, in whose first half a new instance may get none.
+	// they fail. trialWait must cover the edges' slow start, during which a new instance gets few requests.
 	trialWait = 10 * time.Second
 	// reconnectTime is how long a program may need to notice that another task of its job is back.
 	reconnectTime = 3 * time.Second
