@@ -148,8 +148,12 @@ func (m *dataModel) addDataset(k datasetKey, at place) *dataset {
 func (m *dataModel) lose(t *dataset, at place, found []string) {
 	excuse, used := t.excuseFor(at, found), t.consentTo(at, found)
 	outer := m.datasets[datasetKey{t.app, "/data", t.slot}]
-	inOtherCopy := at != t.place && outer != nil && outer.place == at && len(outer.rows) > 2
-	if excuse == "" && t.reported && inOtherCopy {
+	inOuter := outer != nil && outer != t && outer.place == at
+	inOtherCopy := inOuter && at != t.place && len(outer.rows) > 2
+	inEarlierCopy := inOuter && !slices.ContainsFunc(outer.rows, func(row string) bool {
+		return timeOf(row).After(t.arrived) && timeOf(row).Before(t.written)
+	})
+	if excuse == "" && t.reported && (inOtherCopy || inEarlierCopy) {
 		excuse = "older rows after a reported wipe" // The copy is from before this directory was in the volume.
 	}
 	what := "lost without consent"

@@ -203,7 +203,8 @@ func (o *operator) getsNoWrites(a alarm) bool {
 		files, err := os.ReadDir(m.DataDir() + "/client/volumes/" + a.name)
 		return err == nil && len(files) == 0
 	})
-	isElsewhere := a.kind == api.KindBackupBehind && slices.ContainsFunc(o.apps, func(db *app) bool {
+	isAboutBackup := a.kind == api.KindBackupBehind || (a.kind == api.KindBackupFailed && o.postgres)
+	isElsewhere := isAboutBackup && slices.ContainsFunc(o.apps, func(db *app) bool {
 		return db.volume == a.name && db.destination != "/data"
 	})
 	return len(writers) == 0 && (isEmpty || isElsewhere || strings.Contains(a.text, "failed: the volume is empty") ||
