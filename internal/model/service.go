@@ -3,6 +3,7 @@ package model
 import (
 	"net/netip"
 	"strconv"
+	"time"
 
 	"cube/api"
 )
@@ -52,6 +53,9 @@ type Endpoint struct {
 	// Unprotected says that the instance's node has no tunnel, and no firewall rules for the instance's ports.
 	Unprotected bool `json:",omitempty"`
 }
+
+// SlowStart is how long a new endpoint takes to reach its full share of traffic, so that it can warm up its caches.
+const SlowStart = 10 * time.Second
 
 // EndpointState determines when an endpoint receives traffic. The states are listed in order of preference. An endpoint
 // is only used if no endpoint is available in a more preferred state.

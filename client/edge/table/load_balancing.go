@@ -11,8 +11,6 @@ import (
 )
 
 const (
-	// slowStart is how long a new instance takes to reach its full share of traffic, so that it can warm up its caches.
-	slowStart = 10 * time.Second
 	// maxWaiting caps the number of queued requests while a service has no instances, to bound memory usage. It covers
 	// ten seconds at 500 requests per second.
 	maxWaiting = 5000
@@ -127,7 +125,7 @@ func draw(backends []*Backend, now time.Time) *Backend {
 		if attempt == 3 {
 			return b
 		}
-		if b.healthyAt.IsZero() || now.Sub(b.healthyAt) > rand.N(slowStart) {
+		if b.healthyAt.IsZero() || now.Sub(b.healthyAt) > rand.N(model.SlowStart) {
 			return b
 		}
 	}

@@ -111,7 +111,7 @@ func TestSlowStart(t *testing.T) {
 		setWeb(t, table, model.Endpoint{ID: 1})
 		s := setWeb(t, table, model.Endpoint{ID: 1}, model.Endpoint{ID: 2})
 		first := shares(s, Request{})[2]
-		time.Sleep(slowStart)
+		time.Sleep(model.SlowStart)
 		if later := shares(s, Request{})[2]; first > 1000 || later < 4500 {
 			t.Errorf("the new instance received %d and then %d of 10,000 requests", first, later)
 		}

@@ -27,8 +27,8 @@ const (
 	requestWait = 10 * time.Second
 	suspectWait = time.Minute
 	// A task's last old instance waits up to trialWait for the first requests to a new one, and up to suspectWait if
-	// they fail. trialWait must cover the edges' slow start, during which a new instance gets few requests.
-	trialWait = 10 * time.Second
+	// they fail. A new instance gets few requests during its slow start.
+	trialWait = model.SlowStart
 	// reconnectTime is how long a program may need to notice that another task of its job is back.
 	reconnectTime = 3 * time.Second
 	// minBaseline is the number of samples below which those of earlier versions are added.
