@@ -150,6 +150,18 @@ func TestCubeRehearsesByItself(t *testing.T) {
 	})
 }
 
+func TestRehearsalIgnoresAnEarlierVolumeOfTheSameName(t *testing.T) {
+	tier.Slow(t)
+	withRehearsals(t, 1, func(r *rehearsing) {
+		r.consents = true
+		r.must("stop -purge db")
+		r.must("volume delete " + r.db.volume)
+		r.must(r.edit(r.db, func(f *taskFile) { f.task = "db2" }))
+		r.awaits(7*time.Minute, "Restored on")
+		r.hasProblems()
+	})
+}
+
 func TestRehearsalNeedsRoom(t *testing.T) {
 	withRehearsals(t, 1, func(r *rehearsing) {
 		r.schedule(`"2m"`)

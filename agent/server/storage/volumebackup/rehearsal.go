@@ -44,6 +44,7 @@ type rehearsal struct {
 	parent   string
 	order    api.RehearsalOrder
 	backups  []*manifest // the first is of the volume that the user has named
+	lineage  string      // of that volume, if the rehearsal is scheduled
 
 	row    model.AllocationRow
 	worker rpc.Worker
@@ -138,9 +139,13 @@ func (r *rehearsal) findBackup(ctx context.Context, stores []store, name string,
 		f.backups = past
 		f.onlyPast = true
 	}
-	// For a while after a release, "latest" is ambiguous. But Cube itself only proves the data that is in use.
+	// "latest" is ambiguous while the store has backups of an earlier volume with this name. But Cube itself only
+	// proves the data that is in use.
 	if present := where(past, func(m *manifest) bool { return !m.Earlier }); r.order.Scheduled && len(present) > 0 {
 		f.backups = present
+		if own := where(present, func(m *manifest) bool { return m.Lineage == r.lineage }); len(own) > 0 {
+			f.backups = own
+		}
 	}
 	return f.selectBackup(ctx, of)
 }

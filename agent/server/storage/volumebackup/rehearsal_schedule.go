@@ -117,7 +117,7 @@ func (s *Service) rehearseScheduled(ctx context.Context, v fsm.BackedUpVolume) {
 		return
 	}
 	defer end()
-	r := &rehearsal{Service: s, request: api.RehearsalRequest{Timeout: scheduledTimeout}}
+	r := &rehearsal{Service: s, request: api.RehearsalRequest{Timeout: scheduledTimeout}, lineage: v.Lineage}
 	r.request.Backup = "latest"
 	r.order.Scheduled = true
 	r.result.Scheduled = true
