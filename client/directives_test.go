@@ -22,8 +22,8 @@ func TestUnknownInstanceIsStopped(t *testing.T) {
 		if i := w.only(); i.Handle.Key.Allocation != keep {
 			t.Errorf("unexpected remaining instance: %+v", i)
 		}
-		if w.s.readies() != 1 {
-			t.Errorf("the node reported ready %d times, want 1", w.s.readies())
+		if !w.s.nodeIsReady() {
+			t.Error("the node isn't ready although the stale instance has stopped")
 		}
 	})
 }
@@ -37,12 +37,12 @@ func TestReadyAfterStops(t *testing.T) {
 		w.s.stopNow(id)
 		w.up()
 		w.after(api.DefaultKillTimeout - time.Second)
-		if w.s.readies() != 0 {
+		if w.s.nodeIsReady() {
 			t.Error("the node is ready although a stale instance is still running")
 		}
 		w.after(2 * time.Second)
-		if w.s.readies() != 1 {
-			t.Errorf("the node reported ready %d times, want 1", w.s.readies())
+		if !w.s.nodeIsReady() {
+			t.Error("the node isn't ready although the stale instance has stopped")
 		}
 	})
 }

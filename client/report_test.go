@@ -107,8 +107,9 @@ func TestReconnectedNodeReportsEverything(t *testing.T) {
 		w.s.set(func() { w.s.anew = true })
 		w.s.cut(time.Minute, w)
 		w.s.set(func() {
-			if w.s.unreported != 0 || w.s.ready == 0 {
-				t.Errorf("reported ready %d times, once with %d instances still unreported", w.s.ready, w.s.unreported)
+			if w.s.unreported != 0 || w.s.unready || w.s.anew {
+				t.Errorf("registered again: %t, ready: %t, instances unreported at that time: %d", !w.s.anew,
+					!w.s.unready, w.s.unreported)
 			}
 		})
 		for _, id := range ids {

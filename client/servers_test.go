@@ -37,7 +37,7 @@ type servers struct {
 	conns      map[*memConn]bool
 	changed    chan struct{}
 	seen       []model.AllocationStatus // every accepted status, in order
-	ready      int                      // number of reports in which Ready was set
+	unready    bool                     // a registration has found leftovers, and no report with Ready has followed
 	enrolled   []rpc.Registration
 	reports    int
 	anew       bool // the next registration asks the node to report everything again
@@ -143,8 +143,8 @@ func of[T any](s *servers, read func(s *servers) T) T {
 	return read(s)
 }
 
-func (s *servers) readies() int     { return of(s, func(s *servers) int { return s.ready }) }
-func (s *servers) reportCount() int { return of(s, func(s *servers) int { return s.reports }) }
+func (s *servers) nodeIsReady() bool { return of(s, func(s *servers) bool { return !s.unready }) }
+func (s *servers) reportCount() int  { return of(s, func(s *servers) int { return s.reports }) }
 
 // registrations returns copies of all registrations, in order.
 func (s *servers) registrations() []rpc.Registration {
@@ -253,8 +253,7 @@ func (c *memConn) Register(ctx context.Context, r *rpc.Registration) (*rpc.Regis
 	}
 	s.enrolled = append(s.enrolled, *r)
 	s.nodes[r.Node.ID] = r.Node
-	a := &rpc.RegistrationAnswer{ClusterID: s.cluster, Epoch: s.epoch, Index: s.index, Ready: true,
-		Redirect: s.busy[c.addr]}
+	a := &rpc.RegistrationAnswer{ClusterID: s.cluster, Epoch: s.epoch, Index: s.index, Redirect: s.busy[c.addr]}
 	for _, item := range r.Inventory {
 		v := model.DirectiveUnknown
 		if s.held {
@@ -270,18 +269,19 @@ func (c *memConn) Register(ctx context.Context, r *rpc.Registration) (*rpc.Regis
 			}
 		}
 		if v == model.DirectiveStop || v == model.DirectiveUnknown {
-			a.Ready = false
+			s.unready = true
 		}
 		a.Directives = append(a.Directives, v)
 	}
 	if s.anew {
 		s.anew = false
 		a.Resend = true
-		a.Ready = false
+		s.unready = true
 		for _, w := range s.rows {
 			w.status.Seq, w.status.Health = 0, api.HealthUnknown
 		}
 	}
+	a.Ready = !s.unready
 	return a, nil
 }
 
@@ -351,7 +351,7 @@ func (c *memConn) Report(ctx context.Context, r *rpc.Report) (*rpc.ReportAnswer,
 	}
 	s.reports++
 	if r.Ready {
-		s.ready++
+		s.unready = false
 	}
 	a := &rpc.ReportAnswer{Index: s.index, Spacing: s.spacing}
 	for _, st := range r.Statuses {
