@@ -1,6 +1,7 @@
 package cubetest
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"io/fs"
@@ -61,6 +62,17 @@ func writingTask(name, inVolume, rest string) string {
 const backedUp = `backup { every = "1m" }`
 
 func (o *operator) machineOf(name string) *Agent { return o.named(o.dataOf(&app{name: name}).machine) }
+
+// awaitDataOn waits until an app has written on the given machine.
+func (o *operator) awaitDataOn(a *app, m *Agent) {
+	o.t.Helper()
+	o.Eventually("a write on "+m.Name, time.Minute, func(context.Context) error {
+		if at := o.dataOf(a).place; at.machine != m.Name {
+			return fmt.Errorf("the latest went to %s", at)
+		}
+		return nil
+	})
+}
 
 func (o *operator) lose(m *Agent) {
 	o.strike(m, poweredOff)
@@ -214,6 +226,8 @@ func TestOldCopyOfAWipedVolumeNamesTheNewerBackup(t *testing.T) {
 		o.wipeVolume(db)
 		o.pause(60)
 		o.expect(0, "volume recover db-data_db", "is newer than this copy", "cube volume backup list db-data_db")
+		// The command can end before the first write. The model would spend the next consent on that.
+		o.awaitDataOn(db, first)
 		o.expect(0, "volume restore db-data_db latest")
 	})
 }
