@@ -11,10 +11,10 @@ var (
 	// emptyLinks matches the links in a chain of errors that only say which layer has passed it on.
 	emptyLinks = regexp.MustCompile(`(Error response from daemon|failed to create task for container|` +
 		`failed to create shim( task)?|OCI runtime \w+ failed|runc \w+ failed|unable to start container process|` +
-		`error during container init|failed to do request|(read|write|dial) udp \S+: \w+): |` +
-		`rpc error: code = \w+ desc = `)
+		`error during container init|failed to resolve reference "[^"]*"|failed to do request|` +
+		`(read|write|dial) udp \S+: \w+): |rpc error: code = \w+ desc = `)
 	// missingManifest matches a registry's ways to repeat that an image was not found.
-	missingManifest = regexp.MustCompile(` not found(: manifest (for \S+ not found|unknown))+`)
+	missingManifest = regexp.MustCompile(` not found(: manifest (for \S+ not found|unknown)|: \S+: not found)+`)
 	// failedDial matches Go's words before the address or name that it couldn't reach.
 	failedDial = regexp.MustCompile(
 		`(?:(?:Get|Head) "[^"]*": )?dial tcp(?:: lookup)? (\S+)(?: on \S+)?: (?:connect: )?`)

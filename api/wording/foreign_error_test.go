@@ -22,6 +22,7 @@ func TestAFailedStartIsOneReadableSentence(t *testing.T) {
 		{"dial tcp: lookup r.test on 192.0.2.1:53: read udp 192.0.2.2:9->192.0.2.1:53: read: connection refused",
 			"cannot reach r.test: connection refused"},
 		{"image a:9 not found: manifest for a:9 not found: manifest unknown: manifest unknown", "image a:9 not found"},
+		{`image a:9 not found: failed to resolve reference "r.test/a:9": r.test/a:9: not found`, "image a:9 not found"},
 		{"wrong sha256: expected " + hash + ", got " + hash, "wrong sha256: expected 7628087508b0, got " + hash},
 	} {
 		if got := Reason(reason.StartFailed.New(errors.New(c.raw))); got != "start failed: "+c.want {

@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -22,6 +23,8 @@ import (
 	"github.com/docker/docker/api/types/image"
 	"github.com/docker/docker/client"
 
+	"cube/api/reason"
+	"cube/api/wording"
 	"cube/client/driver"
 	"cube/client/driver/drivertest"
 	"cube/internal/model"
@@ -149,22 +152,25 @@ func TestPull(t *testing.T) {
 
 func TestMissingImage(t *testing.T) {
 	s, r := newHarness(t), newShelf(t)
-	for name, want := range map[string]driver.StartError{
-		r.host + "/shop/nope:1": {Failure: model.FailureImage,
-			Err: errors.New("image " + r.host + "/shop/nope:1 not found: manifest unknown")},
-		"UPPER:CASE:1": {Failure: model.FailureStart, Err: errors.New("failed to create container from UPPER:CASE:1: " +
-			"invalid reference format: repository name must be lowercase")},
+	for name, want := range map[string]struct {
+		failure model.Failure
+		shown   string // a pattern for what users read
+	}{
+		r.host + "/shop/nope:1": {model.FailureImage, "image " + regexp.QuoteMeta(r.host) + "/shop/nope:1 not found"},
+		"UPPER:CASE:1": {model.FailureStart, "failed to create container from UPPER:CASE:1: " +
+			`invalid reference format: repository name (\S+ )?must be lowercase`},
 	} {
 		c := s.config(drivertest.Program{})
 		c.Image = name
 		_, _, err := s.Start(s.ctx, c, func(string) {})
 		var failed *driver.StartError
-		if !errors.As(err, &failed) || failed.Failure != want.Failure || !failed.Permanent {
+		if !errors.As(err, &failed) || failed.Failure != want.failure || !failed.Permanent {
 			t.Errorf("starting %s returns %#v, want a permanent StartError", name, err)
 			continue
 		}
-		if err.Error() != want.Error() {
-			t.Errorf("starting %s returns %q, want %q", name, err, want.Error())
+		shown := wording.Reason(reason.StartFailed.New(err))
+		if !regexp.MustCompile("^start failed: " + want.shown + "$").MatchString(shown) {
+			t.Errorf("starting %s shows %q, want %q", name, shown, want.shown)
 		}
 	}
 	if left := s.containers(); len(left) != 0 {
