@@ -161,7 +161,7 @@ func TestPurePackages(t *testing.T) {
 
 func pure(pkg string) bool {
 	top, _, _ := strings.Cut(pkg, "/")
-	return pkg == "internal/protocol/wire" || pkg == "internal/model" ||
+	return pkg == "internal/protocol/wire" || pkg == "internal/model" || pkg == "internal/lib/stored" ||
 		(slices.Contains([]string{"api", "fsm", "scheduler", "jobspec"}, top) &&
 			pkg != "api/rest" && pkg != "api/attach" && pkg != "api/logmerge")
 }
