@@ -5,7 +5,13 @@ import (
 	"cube/internal/protocol/wire"
 )
 
-type writer struct{ wire.Writer }
+// writer encodes rows and commands. A codec that differs between FSM versions asks for the format.
+type writer struct {
+	wire.Writer
+	format uint16
+}
+
+func (w *writer) encodeJSON(v any) ([]byte, error) { return migrations.Encode(int(w.format), v) }
 
 func (w *writer) resources(r api.Resources) {
 	w.Varint(r.CPU)
@@ -13,9 +19,13 @@ func (w *writer) resources(r api.Resources) {
 	w.Varint(r.Disk)
 }
 
-type reader struct{ wire.Reader }
+// reader is the counterpart of writer.
+type reader struct {
+	wire.Reader
+	format uint16
+}
 
-func newReader(b []byte) reader { return reader{wire.Reader{B: b}} }
+func newReader(b []byte, format uint16) reader { return reader{wire.Reader{B: b}, format} }
 
 func (r *reader) resources() api.Resources {
 	return api.Resources{CPU: r.Varint(), Memory: r.Varint(), Disk: r.Varint()}
@@ -27,7 +37,7 @@ func (r *reader) json(v any) {
 	if r.Err != nil {
 		return
 	}
-	if err := api.DecodeJSON(raw, v); err != nil {
+	if err := migrations.Decode(int(r.format), raw, v); err != nil {
 		r.Fail("%w", err)
 	}
 }

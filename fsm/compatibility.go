@@ -1,10 +1,12 @@
 package fsm
 
 import (
+	"cmp"
 	"crypto/sha256"
 	_ "embed"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -15,7 +17,7 @@ import (
 // LatestVersion is the latest FSM version that this binary supports. The FSM version identifies the behavior of the
 // state machine. Servers running different releases must apply each entry identically, so new behavior is gated on the
 // FSM version stored in the state. The leader raises it (see RaiseFSMVersion) once all servers support a newer one.
-const LatestVersion uint16 = 1
+const LatestVersion uint16 = 2
 
 // RaiseFSMVersion raises the FSM version stored in the state. The initial version is 0.
 type RaiseFSMVersion struct{ Version uint16 }
@@ -43,38 +45,42 @@ var versionSum []byte
 
 var versionHash = sync.OnceValue(func() string { return fmt.Sprintf("%.6x", sha256.Sum256(versionSum)) })
 
-// formats describes the log entry and snapshot formats used by a given FSM version.
-type formats struct {
-	entry    uint8
-	snapshot uint16
-	// hash distinguishes builds that have the same version numbers but behave differently. If empty, it defaults to the
-	// hash of version.sum.
+// layout says which commands and tables an FSM version has. Later versions only add to their ends.
+type layout struct {
+	lastCommand Kind
+	lastSection uint8
+	tableCount  Table
+	// hash distinguishes builds that have the same version numbers but behave differently. It is empty unless the
+	// version is frozen.
 	hash string
 }
 
-// frozenVersions returns the FSM versions that have been released. To freeze the latest one, run 'go test ./fsm
-// -freeze'. It records the tests' logs in a directory below testdata/frozen that is named after the state version. Then
-// add the parts of that name here. From then on, TestFrozenVersions checks that every build obeys its rules.
-func frozenVersions() map[uint16]formats { return map[uint16]formats{} }
-
-// formatsOf returns the formats for the given FSM version. Version 0, which a new state starts with, is treated as
-// version 1.
-func formatsOf(version uint16) formats {
-	if f, ok := frozenVersions()[max(version, 1)]; ok {
-		return f
+// frozenVersions returns the FSM versions that have been released. TestFrozenVersions checks that every build obeys
+// their rules. DESIGN.md says how to freeze another.
+func frozenVersions() map[uint16]layout {
+	return map[uint16]layout{
+		1: {lastCommand: 99, lastSection: 37, tableCount: 26, hash: "81d0ac63bd0a"}, // commit 21961ab5
 	}
-	return formats{entry: entryFormat, snapshot: snapshotFormat}
 }
 
-// StateVersion returns this build's state version for the given FSM version, such as "2.1.1-5e7e850c01ab". Its
+// layoutOf returns the layout of an FSM version from 1 on.
+func layoutOf(version uint16) layout {
+	if l, ok := frozenVersions()[version]; ok {
+		return l
+	}
+	return layout{lastCommand: math.MaxUint8, lastSection: math.MaxUint8, tableCount: tableCount}
+}
+
+// formatOf returns the format of the log entries and snapshots of an FSM version. That is its own number, except that
+// a new state starts with version 0.
+func formatOf(version uint16) uint16 { return max(version, 1) }
+
+// StateVersion returns this build's state version for the given FSM version, such as "2.2.2-5e7e850c01ab". Its
 // components are the FSM version, entry format, snapshot format and hash. Servers that share a log must have the same
 // state version.
 func StateVersion(version uint16) string {
-	f := formatsOf(version)
-	if f.hash == "" {
-		f.hash = versionHash()
-	}
-	return fmt.Sprintf("%d.%d.%d-%s", max(version, 1), f.entry, f.snapshot, f.hash)
+	version = formatOf(version)
+	return fmt.Sprintf("%d.%[1]d.%[1]d-%s", version, cmp.Or(layoutOf(version).hash, versionHash()))
 }
 
 // StateVersions returns all state versions that this build supports, separated by commas.
@@ -105,12 +111,17 @@ func VersionOfEntry(entry []byte) uint16 {
 	return max(c.Body.(*RaiseFSMVersion).Version, 1)
 }
 
-// VersionOfSnapshot returns the FSM version of a persisted snapshot. Unlike Inspect, it only needs the first section.
+// VersionOfSnapshot returns the FSM version of a persisted snapshot. It only needs the first SnapshotHeadSize bytes.
 func VersionOfSnapshot(r io.Reader) (uint16, error) {
-	s := newState()
 	src, err := openSnapshot(r)
-	if err == nil {
-		err = src.section(sectionState, s.restoreState)
+	if err != nil {
+		return 0, snapshotError(err)
 	}
-	return max(s.fsmVersion, 1), snapshotError(err)
+	return src.format, nil
+}
+
+// needsUpgrade refuses something that the cluster's FSM version doesn't have.
+func needsUpgrade(what string) error {
+	return api.Errorf(api.CodeIncompatible,
+		"cannot use %s until all servers are upgraded and online: see 'cube server members'", what)
 }

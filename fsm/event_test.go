@@ -237,7 +237,7 @@ func TestTimeline(t *testing.T) {
 	}
 	c.m = restored
 	wants(t, "the timeline after a restore", c.timeline("web"), want)
-	c.m = replay(t, New(), c.log, 0)
+	c.m = replay(t, newAt(LatestVersion), c.log, 0)
 	wants(t, "the timeline of the log", c.timeline("web"), want)
 }
 

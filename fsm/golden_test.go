@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -231,13 +232,14 @@ func TestGoldenHistory(t *testing.T) {
 			if *rewrite || *freeze {
 				writeGolden(t, file, story(t))
 			}
-			m := New()
-			m.Observe(events)
-			replayed := replay(t, m, goldenLog(t, file+".log", LatestVersion), 0).Snapshot()
-			raw, err := os.ReadFile(file + ".snapshot")
-			if err != nil {
+			log, logErr := os.ReadFile(file + ".log")
+			raw, snapshotErr := os.ReadFile(file + ".snapshot")
+			if err := errors.Join(logErr, snapshotErr); err != nil {
 				t.Fatal(err)
 			}
+			m := newAt(LatestVersion)
+			m.Observe(events)
+			replayed := replay(t, m, splitLog(t, file, log, LatestVersion), 0).Snapshot()
 			m = New()
 			if err := m.Restore(bytes.NewReader(raw)); err != nil {
 				t.Fatal(err)
@@ -255,13 +257,9 @@ func TestGoldenHistory(t *testing.T) {
 	}
 }
 
-// goldenLog reads the entries in a log file and checks that this build encodes them identically.
-func goldenLog(t *testing.T, file string, version uint16) (log [][]byte) {
-	raw, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for r := newReader(raw); len(r.B) > 0; {
+// splitLog returns the entries in a log file and checks that this build encodes them identically.
+func splitLog(t *testing.T, file string, raw []byte, version uint16) (log [][]byte) {
+	for r := newReader(raw, version); len(r.B) > 0; {
 		entry := r.Bytes()
 		if r.Err != nil {
 			t.Fatal(r.Err)
@@ -285,12 +283,17 @@ func goldenLog(t *testing.T, file string, version uint16) (log [][]byte) {
 
 func hex(s *Snapshot) string { return fmt.Sprintf("%x", s.Fingerprint()) }
 
-func writeGolden(t *testing.T, file string, c *cluster) {
-	var log writer
-	for _, entry := range c.log {
-		log.Bytes(entry)
+func joinLog(log [][]byte) []byte {
+	var w writer
+	for _, entry := range log {
+		w.Bytes(entry)
 	}
-	for ending, content := range map[string][]byte{".log": log.B, ".snapshot": persisted(t, c.m.Snapshot())} {
+	return w.B
+}
+
+func writeGolden(t *testing.T, file string, c *cluster) {
+	files := map[string][]byte{".log": joinLog(c.log), ".snapshot": persisted(t, c.m.Snapshot())}
+	for ending, content := range files {
 		if err := os.WriteFile(file+ending, content, 0o644); err != nil {
 			t.Fatal(err)
 		}

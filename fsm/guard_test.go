@@ -163,7 +163,7 @@ func TestTrialLeavesNoTrace(t *testing.T) {
 	stories := goldenStories()
 	stories["other tables"] = otherTablesStory
 	for name, story := range stories {
-		log, leader := story(t).log, New()
+		log, leader := story(t).log, newAt(LatestVersion)
 		for i := range log {
 			before := hex(leader.state.snapshot())
 			for _, raw := range log[i:min(i+3, len(log))] { // The later ones may fail, or come too early.
@@ -173,7 +173,7 @@ func TestTrialLeavesNoTrace(t *testing.T) {
 			equal(t, name, hex(leader.state.snapshot()), before)
 			replay(t, leader, log[:i+1], i)
 		}
-		equal(t, name, hex(leader.Snapshot()), hex(replay(t, New(), log, 0).Snapshot()))
+		equal(t, name, hex(leader.Snapshot()), hex(replay(t, newAt(LatestVersion), log, 0).Snapshot()))
 	}
 }
 

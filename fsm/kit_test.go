@@ -31,10 +31,18 @@ type failer interface {
 const startOfTime = int64(1_700_000_000_000_000_000)
 
 func newCluster(t failer) *cluster {
-	c := &cluster{t: t, m: New(), at: startOfTime}
+	c := &cluster{t: t, m: newAt(LatestVersion), at: startOfTime}
 	c.recordWhenFreezing()
 	c.ok(&InitCluster{ClusterID: "c1"})
 	return c
+}
+
+// newAt returns an empty machine with an FSM version. An entry that raises it would shift the indexes in all tests.
+func newAt(version uint16) *Machine {
+	m := New()
+	m.state.fsmVersion = version
+	m.fsmVersion.Store(uint32(version))
+	return m
 }
 
 func (c *cluster) wait(d time.Duration) { c.at += int64(d) }

@@ -2,24 +2,20 @@ package fsm
 
 import (
 	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"hash/crc32"
 
 	"cube/api"
-	"cube/internal/protocol/wire"
+	"cube/internal/lib/stored"
 )
-
-// entryFormat is the newest format of log entries. Decode reads this format and all older ones.
-const entryFormat = 1
 
 // Errors returned by Decode. A server that cannot decode a committed entry must stop, or its state would diverge from
 // that of its peers.
 var (
 	ErrDamaged     = errors.New("damaged")
 	ErrUnknownKind = errors.New("not supported by this version of Cube")
-	ErrNewer       = errors.New("written by a newer version of Cube")
+	ErrNewer       = stored.ErrNewer
 )
 
 // prefixSize is the size of an encoded command's prefix (kind, format and CRC). All formats share the same prefix so
@@ -35,8 +31,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // reason, body, audit entry and verdict. Plans and statuses use compact encodings. All other bodies are JSON.
 func (c *Command) Encode() ([]byte, error) { return c.EncodeFor(LatestVersion) }
 
-// EncodeFor is like Encode, but uses the entry format for the given FSM version so that all servers can read the
-// entry.
+// EncodeFor is like Encode, but uses the format of the given FSM version so that all servers can read the entry. It
+// refuses a command or a field that this version doesn't have, with the code api.CodeIncompatible.
 func (c *Command) EncodeFor(fsmVersion uint16) ([]byte, error) {
 	if c.Body == nil {
 		return nil, api.Errorf(api.CodeInternal, "cannot encode a command with no body")
@@ -45,13 +41,29 @@ func (c *Command) EncodeFor(fsmVersion uint16) ([]byte, error) {
 	if c.Kind == 0 {
 		return nil, api.Errorf(api.CodeInternal, "cannot encode %T: it is missing from commandTypes", c.Body)
 	}
-	body, err := encodeBody(c.Body)
+	format := formatOf(fsmVersion)
+	if c.Kind > layoutOf(format).lastCommand {
+		return nil, needsUpgrade(c.Kind.String())
+	}
+	entry, err := c.encode(format)
+	if missing, ok := errors.AsType[*stored.MissingFieldError](err); ok {
+		return nil, needsUpgrade(missing.Field)
+	}
 	if err != nil {
 		return nil, api.Errorf(api.CodeInternal, "failed to encode %s: %w", c.Kind, err)
 	}
-	w := wire.Writer{B: make([]byte, 0, prefixSize+64+len(c.RequestID)+len(c.Who)+len(c.Why)+len(body))}
+	return entry, nil
+}
+
+func (c *Command) encode(format uint16) ([]byte, error) {
+	body, err := encodeBody(c.Body, format)
+	if err != nil {
+		return nil, err
+	}
+	w := writer{format: format}
+	w.B = make([]byte, 0, prefixSize+64+len(c.RequestID)+len(c.Who)+len(c.Why)+len(body))
 	w.Uint8(uint8(c.Kind))
-	w.Uint8(formatsOf(fsmVersion).entry)
+	w.Uint8(uint8(format))
 	w.Uint32(0) // placeholder for the CRC
 	w.String(c.RequestID)
 	w.Varint(c.At)
@@ -59,19 +71,19 @@ func (c *Command) EncodeFor(fsmVersion uint16) ([]byte, error) {
 	w.String(c.Why)
 	w.Bytes(body)
 	if err := errors.Join(writeOptional(&w, c.Audit), writeOptional(&w, c.Verdict)); err != nil {
-		return nil, api.Errorf(api.CodeInternal, "failed to encode %s: %w", c.Kind, err)
+		return nil, err
 	}
 	binary.LittleEndian.PutUint32(w.B[crcOffset:], entryCRC(w.B))
 	return w.B, nil
 }
 
 // writeOptional writes whether there is a value, and then its JSON.
-func writeOptional[T any](w *wire.Writer, value *T) error {
+func writeOptional[T any](w *writer, value *T) error {
 	w.Bool(value != nil)
 	if value == nil {
 		return nil
 	}
-	text, err := json.Marshal(value)
+	text, err := w.encodeJSON(value)
 	w.Bytes(text)
 	return err
 }
@@ -86,15 +98,17 @@ func Decode(b []byte) (*Command, error) {
 	if len(b) < prefixSize {
 		return nil, fmt.Errorf("%d-byte log entry is %w", len(b), ErrDamaged)
 	}
-	r := newReader(b)
-	kind, format := Kind(r.Uint8()), r.Uint8()
+	r := newReader(b, 0)
+	kind := Kind(r.Uint8())
+	r.format = uint16(r.Uint8())
 	if r.Uint32() != entryCRC(b) {
 		return nil, fmt.Errorf("log entry %s is %w: checksum mismatch", kind, ErrDamaged)
 	}
-	if format > entryFormat {
-		return nil, fmt.Errorf("log entry %s was %w (format %d, but this version supports up to %d)", kind,
-			ErrNewer,
-			format, entryFormat)
+	if r.format == 0 {
+		return nil, fmt.Errorf("log entry %s is %w: it has no format", kind, ErrDamaged)
+	}
+	if r.format > LatestVersion {
+		return nil, fmt.Errorf("log entry %s was %w", kind, stored.Newer(int(r.format), int(LatestVersion)))
 	}
 	if !kind.known() {
 		return nil, fmt.Errorf("log entry %s is %w", kind, ErrUnknownKind)
@@ -110,7 +124,7 @@ func Decode(b []byte) (*Command, error) {
 	}
 	err := r.close()
 	if err == nil {
-		err = decodeBody(raw, body)
+		err = decodeBody(raw, r.format, body)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("log entry %s is %w: %w", kind, ErrDamaged, err)
@@ -123,24 +137,24 @@ func Decode(b []byte) (*Command, error) {
 	return c, nil
 }
 
-func encodeBody(b Body) ([]byte, error) {
+func encodeBody(b Body, format uint16) ([]byte, error) {
 	switch b := b.(type) {
 	case *CommitPlan:
-		return encodePlan(b.Plan)
+		return encodePlan(b.Plan, format)
 	case *UpdateStatuses:
-		return encodeReports(b.Reports), nil
+		return encodeReports(b.Reports, format), nil
 	}
-	return json.Marshal(b)
+	return migrations.Encode(int(format), b)
 }
 
-func decodeBody(raw []byte, b Body) (err error) {
+func decodeBody(raw []byte, format uint16, b Body) (err error) {
 	switch b := b.(type) {
 	case *CommitPlan:
-		b.Plan, err = decodePlan(raw)
+		b.Plan, err = decodePlan(raw, format)
 		return err
 	case *UpdateStatuses:
-		b.Reports, err = decodeReports(raw)
+		b.Reports, err = decodeReports(raw, format)
 		return err
 	}
-	return api.DecodeJSON(raw, b)
+	return migrations.Decode(int(format), raw, b)
 }

@@ -262,7 +262,8 @@ func TestDecodeErrors(t *testing.T) {
 		{"one byte more, sealed", reseal(func([]byte) {})[:len(raw):len(raw)], nil},
 		{"a kind to come", reseal(func(b []byte) { b[0] = 200 }), ErrUnknownKind},
 		{"no kind", reseal(func(b []byte) { b[0] = 0 }), ErrUnknownKind},
-		{"a format to come", reseal(func(b []byte) { b[1] = entryFormat + 1 }), ErrNewer},
+		{"no format", reseal(func(b []byte) { b[1] = 0 }), ErrDamaged},
+		{"a format to come", reseal(func(b []byte) { b[1] = byte(LatestVersion + 1) }), ErrNewer},
 		{"another kind's body", reseal(func(b []byte) { b[0] = byte(kindOf(&CommitPlan{})) }), ErrDamaged},
 		{"a field to come", reseal(func(b []byte) { copy(b[bytes.Index(b, []byte("Name")):], "Fame") }), ErrDamaged},
 		{"newer FSM version", encoded(t, &Command{Body: &RaiseFSMVersion{Version: LatestVersion + 1}}), ErrNewer},
@@ -310,14 +311,14 @@ func TestEncodeErrors(t *testing.T) {
 // FuzzDecode adds a valid checksum to each input, so that the fuzzer reaches the decoders of the bodies.
 func FuzzDecode(f *testing.F) {
 	for _, c := range everyCommand() {
-		body, err := encodeBody(c.Body)
+		body, err := encodeBody(c.Body, LatestVersion)
 		if err != nil {
 			f.Fatal(err)
 		}
 		f.Add(uint8(c.Kind), body)
 	}
 	f.Fuzz(func(t *testing.T, kind uint8, body []byte) {
-		w := wire.Writer{B: []byte{kind, entryFormat, 0, 0, 0, 0, 0, 0, 0, 0}}
+		w := wire.Writer{B: []byte{kind, byte(LatestVersion), 0, 0, 0, 0, 0, 0, 0, 0}}
 		w.Bytes(body)
 		binary.LittleEndian.PutUint32(w.B[crcOffset:], entryCRC(w.B))
 		c, err := Decode(w.B)

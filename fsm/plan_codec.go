@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"encoding/json"
 	"fmt"
 	"slices"
 
@@ -37,11 +36,11 @@ type planWriter struct {
 	sizes dictionary[api.Resources]
 }
 
-func encodePlan(p *model.Plan) ([]byte, error) {
+func encodePlan(p *model.Plan, format uint16) ([]byte, error) {
 	if p == nil {
 		return nil, fmt.Errorf("a plan is required")
 	}
-	var w planWriter
+	w := planWriter{format: format}
 	w.Uvarint(uint64(len(p.Jobs)))
 	for i := range p.Jobs {
 		if err := w.jobPlan(&p.Jobs[i]); err != nil {
@@ -75,7 +74,7 @@ func (w *planWriter) jobPlan(p *model.JobPlan) error {
 	w.String(string(p.Message))
 	w.Bool(len(p.Explanations) > 0)
 	if len(p.Explanations) > 0 {
-		explanations, err := json.Marshal(p.Explanations)
+		explanations, err := w.encodeJSON(p.Explanations)
 		if err != nil {
 			return err
 		}
@@ -182,8 +181,8 @@ const (
 	sizeSize      = 3
 )
 
-func decodePlan(raw []byte) (*model.Plan, error) {
-	r := planReader{reader: newReader(raw)}
+func decodePlan(raw []byte, format uint16) (*model.Plan, error) {
+	r := planReader{reader: newReader(raw, format)}
 	p := &model.Plan{BaseIndex: r.Uvarint()}
 	r.names = wire.Slice[string](r.Count(1))
 	for i := range r.names {

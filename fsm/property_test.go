@@ -31,7 +31,7 @@ func TestRandomHistories(t *testing.T) {
 
 		first.explain(rt, h.m.Snapshot())
 		again := &recorder{}
-		second := New()
+		second := newAt(LatestVersion)
 		second.Observe(again)
 		replay(rt, second, h.log, 0)
 		if !slices.Equal(again.events, first.events) {
@@ -41,7 +41,7 @@ func TestRandomHistories(t *testing.T) {
 			rt.Fatalf("the same log produces a different state")
 		}
 		at := rapid.IntRange(0, len(h.log)).Draw(rt, "snapshot at")
-		half := replay(rt, New(), h.log[:at], 0)
+		half := replay(rt, newAt(LatestVersion), h.log[:at], 0)
 		third, rest := New(), &recorder{}
 		third.Observe(rest)
 		third.Apply(1, &Command{Body: &RegisterNode{Node: testNode("to be replaced")}})

@@ -70,21 +70,36 @@ func (s *state) findRetry(c *Command) (*Result, [sha256.Size]byte, error) {
 		return nil, hash, api.Errorf(api.CodeInvalid, "request ID must not exceed %d bytes, got %d", maxRequestID,
 			len(c.RequestID))
 	}
-	body, err := encodeBody(withoutSubmitter(c.Body))
+	hash, err := hashOf(c.Body, formatOf(s.fsmVersion))
 	if err != nil {
 		return nil, hash, api.Errorf(api.CodeInvalid, "request %q: %w", c.RequestID, err)
 	}
-	hash = sha256.Sum256(append([]byte{byte(kindOf(c.Body))}, body...))
 	first, ok := s.replies[c.RequestID]
 	switch {
 	case !ok:
 		return nil, hash, nil
-	case first.body != hash:
+	case first.body != hash && !first.hadBodyBefore(c.Body, formatOf(s.fsmVersion)):
 		return nil, hash, api.Errorf(api.CodeConflict, "request ID %q was already used for another request",
 			c.RequestID)
 	}
 	return &Result{Index: first.index, Registered: first.registered, Evaluation: first.evaluation, Replayed: true},
 		hash, nil
+}
+
+func hashOf(b Body, format uint16) ([sha256.Size]byte, error) {
+	body, err := encodeBody(withoutSubmitter(b), format)
+	return sha256.Sum256(append([]byte{byte(kindOf(b))}, body...)), err
+}
+
+// hadBodyBefore reports whether the request had this body in an earlier format. The cluster may have switched to a new
+// FSM version between a request and its retry.
+func (q *request) hadBodyBefore(b Body, format uint16) bool {
+	for earlier := range format - 1 {
+		if hash, err := hashOf(b, earlier+1); err == nil && hash == q.body {
+			return true
+		}
+	}
+	return false
 }
 
 // HasApplied reports whether a request with this ID has succeeded. A retry of it gets the first result.

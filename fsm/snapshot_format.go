@@ -13,10 +13,12 @@ type Header struct {
 // followed by length-prefixed blocks. Rows never span blocks, and a zero-length block terminates the section. The file
 // ends with the sectionEnd tag and a SHA-256 digest of all preceding bytes.
 const (
-	snapshotMagic  = "CUBESNAP"
-	snapshotFormat = 1
-	blockSize      = 64 << 10 // a block is flushed once it reaches this size
-	maxBlock       = 1 << 30  // maxBlock guards against corrupt length prefixes. It is larger than any valid row.
+	snapshotMagic = "CUBESNAP"
+	// SnapshotHeadSize is the size of the magic string and the format.
+	SnapshotHeadSize = len(snapshotMagic) + 2
+
+	blockSize = 64 << 10 // a block is flushed once it reaches this size
+	maxBlock  = 1 << 30  // maxBlock guards against corrupt length prefixes. It is larger than any valid row.
 )
 
 // The tags of the first section and of the end of the file. The other tags are in schema.

@@ -3,15 +3,18 @@ package fsm
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash"
 	"io"
+	"math"
 	"slices"
 
 	"cube/api"
+	"cube/internal/lib/stored"
 	"cube/internal/model"
 )
 
@@ -20,6 +23,9 @@ type snapshotReader struct {
 	from   *bufio.Reader
 	sum    hash.Hash
 	format uint16
+	// unreadable is the first thing in the content that this build doesn't understand. Only the digest can tell whether
+	// the file is damaged or comes from another build, so reading goes on.
+	unreadable error
 }
 
 var (
@@ -37,7 +43,7 @@ func readError(err error) error {
 
 func openSnapshot(r io.Reader) (*snapshotReader, error) {
 	src := &snapshotReader{from: bufio.NewReaderSize(r, blockSize), sum: sha256.New()}
-	head, err := src.take(uint64(len(snapshotMagic) + 2))
+	head, err := src.take(uint64(SnapshotHeadSize))
 	if err != nil {
 		return nil, err
 	}
@@ -45,11 +51,11 @@ func openSnapshot(r io.Reader) (*snapshotReader, error) {
 		return nil, errors.New("not a Cube snapshot")
 	}
 	src.format = binary.LittleEndian.Uint16(head[len(snapshotMagic):])
-	if src.format > snapshotFormat {
-		return nil, fmt.Errorf("unsupported format %d (this version supports up to %d): the snapshot was %w",
-			src.format,
-			snapshotFormat,
-			ErrNewer)
+	if src.format == 0 {
+		return nil, errors.New("the snapshot has no format")
+	}
+	if src.format > LatestVersion {
+		return nil, fmt.Errorf("it was %w", stored.Newer(int(src.format), int(LatestVersion)))
 	}
 	return src, nil
 }
@@ -76,16 +82,35 @@ func (src *snapshotReader) ReadByte() (byte, error) {
 	return c, nil
 }
 
-// section reads the section with the given tag, invoking the callback once per row until every block is consumed. If
-// the callback is nil, the blocks are added to the digest without being decoded.
-func (src *snapshotReader) section(tag uint8, row func(*reader)) error {
-	found, err := src.ReadByte()
-	if err != nil {
-		return err
+// read restores the tables up to the given section, and verifies the whole snapshot. The tables that are newer than the
+// snapshot stay empty.
+func (src *snapshotReader) read(l *loader, upTo uint8) error {
+	for next := sectionState; ; next++ {
+		tag, err := src.ReadByte()
+		if err != nil {
+			return err
+		}
+		i := slices.IndexFunc(schema, func(t tableSchema) bool { return t.section == tag })
+		complete := tag == sectionEnd && next > layoutOf(1).lastSection
+		if !complete && (tag != next || i < 0) {
+			src.unreadable = cmp.Or(src.unreadable, fmt.Errorf("unexpected section %d after section %d", tag, next-1))
+		}
+		if tag == sectionEnd {
+			return src.end()
+		}
+		err = src.blocks(func(block []byte) {
+			if src.unreadable == nil && tag <= upTo {
+				src.unreadable = schema[i].restoreRows(l, newReader(block, src.format))
+			}
+		})
+		if err != nil {
+			return err
+		}
 	}
-	if found != tag {
-		return fmt.Errorf("found section %d instead of section %d", found, tag)
-	}
+}
+
+// blocks reads a section, and passes each of its blocks to use.
+func (src *snapshotReader) blocks(use func([]byte)) error {
 	for {
 		n, err := binary.ReadUvarint(src)
 		if err != nil || n == 0 {
@@ -95,28 +120,22 @@ func (src *snapshotReader) section(tag uint8, row func(*reader)) error {
 		if err != nil {
 			return err
 		}
-		if row == nil {
-			continue
-		}
-		r := newReader(block)
-		for len(r.B) > 0 || r.Err != nil {
-			row(&r)
-			if r.Err != nil {
-				return fmt.Errorf("section %d: %w", tag, r.Err)
-			}
-		}
+		use(block)
 	}
 }
 
-// end verifies the digest and checks that there is no trailing data.
+func (t tableSchema) restoreRows(l *loader, r reader) error {
+	for len(r.B) > 0 {
+		t.restore(l, &r)
+		if r.Err != nil {
+			return fmt.Errorf("section %d: %w", t.section, r.Err)
+		}
+	}
+	return nil
+}
+
+// end verifies the digest, and checks that there is no trailing data and that all content was understood.
 func (src *snapshotReader) end() error {
-	tag, err := src.ReadByte()
-	if err != nil {
-		return err
-	}
-	if tag != sectionEnd {
-		return fmt.Errorf("expected end of snapshot, found section %d", tag)
-	}
 	want := src.sum.Sum(nil)
 	got, err := src.take(sha256.Size)
 	if err != nil {
@@ -126,38 +145,29 @@ func (src *snapshotReader) end() error {
 		return errors.New("digest mismatch")
 	}
 	_, err = src.from.ReadByte()
-	switch err {
-	case io.EOF:
-		return nil
-	case nil:
+	switch {
+	case err == nil:
 		return errors.New("unexpected data after the end of the snapshot")
-	default:
+	case err != io.EOF:
 		return readError(err)
+	case src.unreadable == nil:
+		return nil
+	case src.format == 1:
+		return fmt.Errorf("it was %w (%v)", stored.ErrTooOld, src.unreadable)
 	}
+	return fmt.Errorf("it was %w (%v)", stored.ErrOtherBuild, src.unreadable)
 }
 
-// Inspect verifies a persisted snapshot and returns its header. The error is an *api.Error. It wraps ErrNewer if this
-// build cannot read the format, the reader's error if reading failed, and ErrDamaged otherwise.
+// Inspect verifies a persisted snapshot and returns its header. The error is an *api.Error. It has the code
+// api.CodeIncompatible if the snapshot is intact. It wraps the reader's error if reading failed, and else ErrDamaged.
 func Inspect(r io.Reader) (Header, error) {
-	var h Header
-	s := newState()
 	src, err := openSnapshot(r)
-	if err == nil {
-		h.Format = src.format
-		err = src.section(sectionState, s.restoreState)
+	if err != nil {
+		return Header{}, snapshotError(err)
 	}
-	for _, table := range schema {
-		if err == nil && table.section > sectionState {
-			err = src.section(table.section, nil)
-		}
-	}
-	if err == nil {
-		err = src.end()
-	}
-	h.Index = s.index
-	h.ClusterID = s.clusterID
-	h.Epoch = s.epoch
-	h.FSMVersion = s.fsmVersion
+	s := newState()
+	err = src.read(&loader{state: s}, sectionState)
+	h := Header{Format: src.format, Index: s.index, ClusterID: s.clusterID, Epoch: s.epoch, FSMVersion: s.fsmVersion}
 	return h, snapshotError(err)
 }
 
@@ -165,7 +175,7 @@ func snapshotError(err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, ErrNewer):
+	case stored.IsIncompatible(err):
 		return api.Errorf(api.CodeIncompatible, "failed to read snapshot: %w", err)
 	case errors.Is(err, errReading):
 		return api.Errorf(api.CodeInternal, "failed to read snapshot: %w", err)
@@ -182,15 +192,7 @@ func restore(r io.Reader) (*state, error) {
 		return nil, snapshotError(err)
 	}
 	l := loader{state: s}
-	for _, table := range schema {
-		if table.section == 0 {
-			continue
-		}
-		if err := src.section(table.section, func(r *reader) { table.restore(&l, r) }); err != nil {
-			return nil, snapshotError(err)
-		}
-	}
-	if err := src.end(); err != nil {
+	if err := src.read(&l, math.MaxUint8); err != nil {
 		return nil, snapshotError(err)
 	}
 	l.end()
@@ -203,9 +205,8 @@ func (s *state) restoreState(r *reader) {
 	s.clusterID = r.String()
 	s.epoch, s.counter, s.fsmVersion = r.Uvarint32(), r.Uvarint32(), r.Uvarint16()
 	s.now, s.freed = r.Varint(), r.Uvarint()
-	if s.fsmVersion > LatestVersion {
-		r.Fail("unsupported FSM version %d (this version of Cube supports up to %d): the snapshot was %w",
-			s.fsmVersion, LatestVersion, ErrNewer)
+	if formatOf(s.fsmVersion) != r.format {
+		r.Fail("format %d has FSM version %d", r.format, s.fsmVersion)
 	}
 	for i := range r.Count(2) {
 		changed, deleted := r.Uvarint(), r.Uvarint()

@@ -24,7 +24,8 @@ func TestPersistAndRestore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	equal(t, "header", h, Header{Format: 1, Index: c.index, ClusterID: "c1", Epoch: 1})
+	equal(t, "header", h, Header{Format: LatestVersion, Index: c.index, ClusterID: "c1", Epoch: 1,
+		FSMVersion: LatestVersion})
 	sum := s.Fingerprint()
 	equal(t, "the fingerprint is the digest", bytes.Equal(sum[:], raw[len(raw)-sha256.Size:]), true)
 
@@ -151,7 +152,7 @@ func refuseDamage(t *testing.T, raw []byte) {
 	equal(t, "the state", m.Snapshot().Fingerprint() == before, true)
 
 	newer := bytes.Clone(raw)
-	newer[len(snapshotMagic)] = snapshotFormat + 1
+	newer[len(snapshotMagic)] = byte(LatestVersion + 1)
 	if _, err := Inspect(bytes.NewReader(newer)); !errors.Is(err, ErrNewer) || api.CodeOf(err) != api.CodeIncompatible {
 		t.Fatalf("a newer format: %v", err)
 	}

@@ -3,7 +3,6 @@ package fsm
 import (
 	"crypto/sha256"
 	"encoding/binary"
-	"encoding/json"
 	"fmt"
 	"hash"
 	"io"
@@ -54,7 +53,7 @@ func (k *snapshotWriter) flush() {
 func (k *snapshotWriter) name(handle uint32) { k.Uvarint(uint64(k.nameIndex[handle])) }
 
 func (k *snapshotWriter) json(v any) {
-	b, err := json.Marshal(v)
+	b, err := k.encodeJSON(v)
 	if err != nil && k.err == nil {
 		k.err = err
 	}
@@ -89,10 +88,11 @@ func (s *Snapshot) Fingerprint() [32]byte {
 }
 
 func (t *tables) persist(w io.Writer) (digest [sha256.Size]byte, err error) {
-	k := &snapshotWriter{to: w, sum: sha256.New()}
-	k.raw(binary.LittleEndian.AppendUint16([]byte(snapshotMagic), formatsOf(t.fsmVersion).snapshot))
+	k := &snapshotWriter{format: formatOf(t.fsmVersion), to: w, sum: sha256.New()}
+	k.raw(binary.LittleEndian.AppendUint16([]byte(snapshotMagic), k.format))
+	lastSection := layoutOf(k.format).lastSection
 	for _, table := range schema {
-		if table.section != 0 {
+		if table.section != 0 && table.section <= lastSection {
 			k.section(table.section, func() { table.persist(t, k) })
 		}
 	}
@@ -112,8 +112,9 @@ func (t *tables) persistState(k *snapshotWriter) {
 	k.Uvarint(uint64(t.fsmVersion))
 	k.Varint(t.now)
 	k.Uvarint(t.freed)
-	k.Uvarint(uint64(tableCount))
-	for i := range tableCount {
+	count := layoutOf(k.format).tableCount
+	k.Uvarint(uint64(count))
+	for i := range count {
 		k.Uvarint(t.changed[i])
 		k.Uvarint(t.deleted[i])
 	}

@@ -85,7 +85,7 @@ func afterEveryEntry(t *testing.T, check func(story string, m *Machine)) {
 	stories := goldenStories()
 	stories["other tables"] = otherTablesStory
 	for name, story := range stories {
-		m := New()
+		m := newAt(LatestVersion)
 		for i, raw := range story(t).log {
 			c, err := Decode(raw)
 			if err != nil {
@@ -160,7 +160,6 @@ func summary(v reflect.Value) string {
 // otherTablesStory fills the tables that the golden stories leave empty.
 func otherTablesStory(t failer) *cluster {
 	c := newCluster(t)
-	c.ok(&RaiseFSMVersion{Version: 1})
 	c.ok(&SetSettings{Settings: api.Settings{UI: api.UIHost{Host: "cube.test"}, Webhooks: []api.Webhook{{Name: "ops"}},
 		Network: api.NetworkSettings{Range: "100.80.0.0/15"}}})
 	c.ok(&RecordSignOfLife{Term: 2, Planned: true})

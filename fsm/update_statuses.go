@@ -125,8 +125,8 @@ func startAdvanced(old, a *allocation, before, message api.Reason) bool {
 }
 
 // encodeReports encodes the statuses column by column, because grouping similar values improves compression.
-func encodeReports(reports []NodeReport) []byte {
-	var w writer
+func encodeReports(reports []NodeReport, format uint16) []byte {
+	w := writer{format: format}
 	w.Uvarint(uint64(len(reports)))
 	for _, r := range reports {
 		w.String(r.Node)
@@ -167,8 +167,8 @@ func encodeReports(reports []NodeReport) []byte {
 // message length.
 const statusSize = 1 + 10 + 2 + 1
 
-func decodeReports(raw []byte) ([]NodeReport, error) {
-	r := newReader(raw)
+func decodeReports(raw []byte, format uint16) ([]NodeReport, error) {
+	r := newReader(raw, format)
 	reports := wire.Slice[NodeReport](r.Count(2))
 	for i := range reports {
 		reports[i].Node = r.String()

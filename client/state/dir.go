@@ -8,11 +8,10 @@ import (
 	"path/filepath"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"cube/api"
 	"cube/client/driver"
 	"cube/internal/lib/atomicfile"
+	"cube/internal/lib/dirlock"
 	"cube/internal/lib/dirtree"
 )
 
@@ -36,17 +35,9 @@ func openDataDir(path string) (*Dir, error) {
 	if err := os.MkdirAll(filepath.Join(path, "alloc"), 0o700); err != nil {
 		return nil, fmt.Errorf("failed to create client data directory: %w", err)
 	}
-	lock, err := os.OpenFile(filepath.Join(path, "lock"), os.O_RDWR|os.O_CREATE, 0o600)
+	lock, err := dirlock.Take(path, api.RoleClient)
 	if err != nil {
-		return nil, fmt.Errorf("failed to open client lock file: %w", err)
-	}
-	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		_ = lock.Close()
-		if errors.Is(err, unix.EWOULDBLOCK) {
-			return nil, api.Errorf(api.CodeConflict,
-				"%s is in use by another Cube client: stop it, or choose another -data-dir", path)
-		}
-		return nil, fmt.Errorf("failed to lock %s: %w", lock.Name(), err)
+		return nil, err
 	}
 	return &Dir{path: path, lock: lock}, nil
 }

@@ -69,7 +69,7 @@ func TestBadDataDirectories(t *testing.T) {
 			[]string{"server/marker.json is corrupt", "delete only that directory"}},
 		{"a newer server", func(t *testing.T, dir string) {
 			edit(t, at(dir, "server", "marker.json"), `"Format":2`, `"Format":3`)
-		}, []string{"/server was written by a newer version of Cube (format 3, but this version supports 2)",
+		}, []string{"/server was written by a newer version of Cube (format 3, but this version supports up to 2)",
 			"upgrade Cube"}},
 		{"another server's", func(t *testing.T, dir string) {
 			if _, err := identity.Create(at(dir, "server"), api.RoleServer, ""); err != nil {
@@ -111,7 +111,8 @@ func TestBadDataDirectories(t *testing.T) {
 		// At another address, an agent first finds out whether it is a copy.
 		for _, flag := range []string{"-bind=127.0.9.4", "-bind=127.0.9.7", "-check"} {
 			cli(t, nil, nil, "agent", "-server", "-client", flag, "-data-dir", dir).complains(t,
-				"/server was written by an incompatible build", "-other, but this build supports", "Install Cube ")
+				"/server was written by a build of Cube from before commit 21961ab5", "-other, but this build supports",
+				"Install Cube ")
 			if after := digests(t, dir); !maps.Equal(before, after) {
 				t.Errorf("with %s, the directory changed from %v to %v", flag, before, after)
 			}

@@ -152,7 +152,7 @@ func mixBuilds(t *testing.T, next, changedInPlace string) {
 
 	t.Log("A voter whose FSM changed without a version bump doesn't start, and can go back")
 	u.restart(s3, changedInPlace)
-	u.agentLogs(s3, "was written by an incompatible build of Cube")
+	u.agentLogs(s3, "was written by an incompatible development build of Cube")
 	<-s3.done
 	u.replicates(2, "")
 	u.startWith(s3, binary)
@@ -215,7 +215,7 @@ func mixBuilds(t *testing.T, next, changedInPlace string) {
 	}
 	u.startAnew(s1, binary)
 	restore := []string{"operator", "backup", "restore", "-yes", "-recovery-key", write(t, "key", key.Key)}
-	bothVersions := regexp.MustCompile(`unsupported (format|FSM version) \d+ \(.*supports up to \d+\)`)
+	bothVersions := regexp.MustCompile(`newer version of Cube \(format \d+, .*supports up to \d+\)`)
 	if out := u.says(1, "", append(restore, newSnapshot)...); !bothVersions.MatchString(out) {
 		t.Errorf("the error doesn't name both versions: %s", out)
 	}

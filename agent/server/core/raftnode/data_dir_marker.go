@@ -1,6 +1,7 @@
 package raftnode
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -22,16 +23,11 @@ import (
 // allowed to lag behind.
 const markerInterval = 30 * time.Second
 
-const (
-	// formatVersion is the current format of the data directory.
-	formatVersion = 2
-	// formatWithStateVersions is the oldest format that this binary accepts.
-	formatWithStateVersions = 2
-)
+// formatVersion is the format of the marker and of Raft's files. Commit 21961ab5 already wrote format 2.
+const formatVersion = 2
 
 const (
 	markerFile = "marker.json"
-	lockFile   = "lock"
 	raftFile   = "raft.db"
 )
 
@@ -65,13 +61,10 @@ func readMarker(dir string) (*marker, error) {
 			"%s is corrupt (%w): restore %s from a backup, or delete only that directory and rejoin the cluster",
 			path, err, dir)
 	}
-	if m.Format > formatVersion {
+	if reason := m.incompatibility(); reason != nil {
 		return nil, api.Errorf(api.CodeIncompatible,
-			"%s was written by a newer version of Cube (format %d, but this version supports %d): upgrade Cube",
-			dir, m.Format, formatVersion)
-	}
-	if err := m.checkStateVersions(dir); err != nil {
-		return nil, err
+			"%s was %w. Nothing was changed. Install %s again, and see 'cube docs upgrade'",
+			dir, reason, cmp.Or(m.Build, "that build"))
 	}
 	return &m, nil
 }

@@ -48,7 +48,11 @@ func (a *adapter) Apply(l *raft.Log) any {
 		c, err := fsm.Decode(l.Data)
 		if err == nil {
 			a.count(len(l.Data))
+			before := a.machine.FSMVersion()
 			result := a.machine.Apply(l.Index, c)
+			if before > 0 && a.machine.FSMVersion() > before {
+				a.signal() // After this snapshot, a restart replays no entry under the old rules.
+			}
 			if a.afterApply != nil {
 				a.afterApply(a.machine.Snapshot())
 			}

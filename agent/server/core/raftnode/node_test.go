@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"strings"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"go.uber.org/goleak"
 
 	"cube/fsm"
+	"cube/internal/test/waittest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -180,3 +182,19 @@ func TestFatalErrorEndsRun(t *testing.T) {
 
 var _ raft.StableStore = (*watchedStore)(nil)
 var _ raft.WithPreVote = (*guardedTransport)(nil)
+
+func TestSnapshotFollowsTheSwitch(t *testing.T) {
+	dir := t.TempDir()
+	live(t, dir, "s1", func(n *Node) {
+		apply(t, n, &fsm.InitCluster{ClusterID: "c1"})
+		apply(t, n, &fsm.RaiseFSMVersion{Version: 1})
+		switched := apply(t, n, &fsm.RaiseFSMVersion{Version: fsm.LatestVersion}).Index
+		waittest.Eventually(t, "a snapshot covers the switch", time.Minute, func() error {
+			snapshots, err := n.store.snaps.List()
+			if err != nil || len(snapshots) != 1 || snapshots[0].Index < switched {
+				return fmt.Errorf("got %v, %v", snapshots, err)
+			}
+			return nil
+		})
+	})
+}

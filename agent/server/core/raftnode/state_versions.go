@@ -8,8 +8,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/stored"
 	"cube/internal/lib/version"
 )
 
@@ -23,27 +23,26 @@ func CheckMarker(dir string) error {
 	return err
 }
 
-// checkStateVersions returns an error if this build might replay the log differently than the builds that wrote it.
-func (m *marker) checkStateVersions(dir string) error {
-	refuse := func(writer, reason, build string) error {
-		return api.Errorf(api.CodeIncompatible,
-			`%s was written by %s of Cube (%s). Nothing was changed. Install %s again. To move to this build, then follow "Go back" on the page "Upgrade Cube" in the documentation`,
-			dir, writer, reason, build)
+// incompatibility returns why this build might replay the log differently than the builds that wrote it, or nil.
+func (m *marker) incompatibility() error {
+	if m.Format > formatVersion {
+		return stored.Newer(m.Format, formatVersion)
 	}
-	if m.Format < formatWithStateVersions {
-		return refuse("an older build", "it recorded no state version", "that build")
+	if m.Format < formatVersion {
+		return stored.ErrTooOld
 	}
 	for i, recorded := range m.StateVersions {
 		fsmVersion := uint16(i + 1)
 		if fsm.Compatible(recorded, fsmVersion) {
 			continue
 		}
-		writer := "an incompatible build"
-		if fsmVersion > fsm.LatestVersion {
-			writer = "a newer version"
+		writer := stored.ErrOtherBuild
+		if fsmVersion == 1 {
+			writer = stored.ErrTooOld
+		} else if len(m.StateVersions) > int(fsm.LatestVersion) {
+			writer = stored.ErrNewer
 		}
-		reason := fmt.Sprintf("state version %s, but this build supports %s", recorded, fsm.StateVersions())
-		return refuse(writer, reason, m.Build)
+		return fmt.Errorf("%w (state version %s, but this build supports %s)", writer, recorded, fsm.StateVersions())
 	}
 	return nil
 }
@@ -103,9 +102,6 @@ func (s recordingSnapshots) Create(v raft.SnapshotVersion, index, term uint64, c
 	return &recordingSink{SnapshotSink: sink, record: s.record}, nil
 }
 
-// snapshotHeadSize covers a snapshot's first section, which has a few hundred bytes, and some 30 more for each restore.
-const snapshotHeadSize = 256 << 10
-
 type recordingSink struct {
 	raft.SnapshotSink
 	record func(fsmVersion uint16) error
@@ -113,7 +109,7 @@ type recordingSink struct {
 }
 
 func (s *recordingSink) Write(p []byte) (int, error) {
-	s.head = append(s.head, p[:min(len(p), snapshotHeadSize-len(s.head))]...)
+	s.head = append(s.head, p[:min(len(p), fsm.SnapshotHeadSize-len(s.head))]...)
 	return s.SnapshotSink.Write(p)
 }
 

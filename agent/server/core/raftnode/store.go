@@ -14,6 +14,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"cube/api"
+	"cube/internal/lib/dirlock"
 )
 
 // logCacheSize is the number of recent entries cached in memory for replication. The value comes from
@@ -40,7 +41,7 @@ func openStore(dir, id string, noSync bool, logger hclog.Logger) (*store, error)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("failed to create data directory: %w", err)
 	}
-	lock, err := lockDir(dir)
+	lock, err := dirlock.Take(dir, api.RoleServer)
 	if err != nil {
 		return nil, err
 	}

@@ -70,9 +70,12 @@ func TestDamagedDirectories(t *testing.T) {
 		{"marker of a newer version", "s1", func(dir string) error {
 			return (&marker{Format: formatVersion + 1, ServerID: "s1"}).write(dir)
 		}, "newer version"},
-		{"marker without state versions", "s1", (&marker{Format: 1}).write, "it recorded no state version"},
+		{"marker without state versions", "s1", (&marker{Format: 1}).write, "before commit 21961ab5"},
+		{"rules from before the first release", "s1",
+			(&marker{Format: formatVersion, StateVersions: []string{"1.1.1-other"}}).write, "before commit 21961ab5"},
 		{"other rules", "s1",
-			(&marker{Format: formatVersion, StateVersions: []string{"1.1.1-other"}, Build: "Cube 7"}).write,
+			(&marker{Format: formatVersion, StateVersions: []string{fsm.StateVersion(1), "2.2.2-other"},
+				Build: "Cube 7"}).write,
 			"Install Cube 7 again"},
 		{"newer rules", "s1",
 			(&marker{Format: formatVersion, StateVersions: strings.Split(fsm.StateVersions()+",next", ",")}).write,

@@ -109,6 +109,13 @@ func (s *Service) raiseEpoch(f *os.File, o api.RestoreOptions, w api.WriteMeta) 
 	}
 	now := s.replica.Snapshot()
 	index := max(m.Snapshot().Index(), now.Index()) + 1
+	if m.FSMVersion() < now.FSMVersion() { // An older snapshot must not take the cluster back to its rules.
+		raise := &fsm.Command{At: s.replica.Now(), Body: &fsm.RaiseFSMVersion{Version: now.FSMVersion()}}
+		if err := m.Apply(index, raise).Err; err != nil {
+			return nil, err
+		}
+		index++
+	}
 	trust, clusterKey, err := s.trustAfterRestore(m.Snapshot(), o)
 	if err == nil {
 		err = checkCiphertexts(m.Snapshot(), clusterKey)
