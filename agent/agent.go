@@ -92,10 +92,7 @@ func New(cfg config.Config, w io.Writer) (_ *Agent, err error) {
 			err = errors.Join(err, os.RemoveAll(cfg.DataDir))
 		}
 	}()
-	if err := CheckDataDir(cfg); err != nil { // comes first, so that a refused build changes nothing
-		return nil, err
-	}
-	if err := guardDataDisk(&cfg); err != nil {
+	if err := prepareDataDir(&cfg); err != nil {
 		return nil, err
 	}
 	diskpressure.MakeRoomForAgent(filepath.Join(cfg.DataDir, string(api.RoleClient)))

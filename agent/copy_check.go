@@ -56,7 +56,10 @@ type checkedRole struct {
 // caller must call Run before New. Logs are written to w.
 func NewCopyCheck(cfg config.Config, w io.Writer) *CopyCheck {
 	c := &CopyCheck{written: cfg}
-	if cfg.Dev || !c.load() {
+	if cfg.Dev || cfg.Complete() != nil || prepareDataDir(&cfg) != nil {
+		return nil // New reports the error.
+	}
+	if !c.load() {
 		return nil
 	}
 	c.logger = newLogger(c.cfg, w)
@@ -67,7 +70,7 @@ func NewCopyCheck(cfg config.Config, w io.Writer) *CopyCheck {
 func (c *CopyCheck) load() (held bool) {
 	c.cfg = c.written
 	c.roles = nil
-	if c.cfg.Complete() != nil || CheckDataDir(c.cfg) != nil {
+	if c.cfg.Complete() != nil {
 		return false
 	}
 	if c.cfg.Server.Enabled {
