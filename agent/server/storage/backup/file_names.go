@@ -23,6 +23,12 @@ const (
 	manifestSuffix = ".manifest"
 )
 
+// isTooOld reports whether a file is a snapshot under the name that builds before commit 21961ab5 gave it.
+func isTooOld(file string) bool {
+	name, ok := strings.CutSuffix(file, ".snap")
+	return ok && len(parseFileList([]string{name + snapshotSuffix})) > 0
+}
+
 // series identifies the backups that one cluster writes between two restores. A cluster only ever deletes backups of
 // its current series. This protects the backups of other clusters, and those needed to undo a mistaken restore.
 type series struct{ cluster, epoch string }

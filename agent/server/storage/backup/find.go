@@ -13,6 +13,7 @@ import (
 	"cube/api"
 	"cube/api/brief"
 	"cube/internal/lib/stall"
+	"cube/internal/lib/stored"
 	"cube/internal/protocol/seal"
 )
 
@@ -59,11 +60,14 @@ func listBackups(ctx context.Context, targets []Target, key *seal.Key) *api.Back
 func readManifests(ctx context.Context, store Store, key *seal.Key) (found []api.Backup, locked int, failed []error) {
 	ctx, cancel := untilStalled(ctx, listTimeout)
 	defer cancel()
-	entries, err := listEntries(ctx, store)
+	files, err := store.List(ctx)
 	if err != nil {
 		return nil, 0, []error{err}
 	}
-	entries = slices.DeleteFunc(entries, func(e entry) bool { return !e.verified() })
+	entries := slices.DeleteFunc(parseFileList(files), func(e entry) bool { return !e.verified() })
+	if len(entries) == 0 && slices.ContainsFunc(files, isTooOld) {
+		return nil, 0, []error{fmt.Errorf("its backups were %w", stored.ErrTooOld)}
+	}
 	backups, errs := make([]api.Backup, len(entries)), make([]error, len(entries))
 	forEachManifest(ctx, store, entries, key, func(i int, m manifest, err error) {
 		backups[i], errs[i] = m.Backup, err

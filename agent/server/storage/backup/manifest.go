@@ -2,16 +2,20 @@ package backup
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/stored"
 	"cube/internal/protocol/seal"
 )
 
 const maxManifest = 4 << 20 // bytes; enough for maxLayers
+
+// manifestFormat has the changes to manifest. Its number also covers the backup's layers and the way in which its
+// snapshot is sealed. Only the manifest's own name and seal can never change, so that every build can read the number.
+var manifestFormat stored.Format
 
 // manifest is the metadata file stored next to a snapshot.
 type manifest struct {
@@ -24,12 +28,15 @@ type manifest struct {
 func fileLabel(name string) string { return "backup file " + name }
 
 func writeManifest(ctx context.Context, store Store, m manifest, key *seal.Key) error {
-	text, _ := json.Marshal(m) // never fails
+	text, err := manifestFormat.Marshal(manifestFormat.Latest(), m)
+	if err != nil {
+		return err
+	}
 	file := m.Name + manifestSuffix
 	if err := store.Put(ctx, file, key.Seal(fileLabel(file), text)); err != nil {
 		return fmt.Errorf("failed to write the manifest: %w", err)
 	}
-	_, err := readManifest(ctx, store, m.Name, key) // A restore needs both files.
+	_, err = readManifest(ctx, store, m.Name, key) // A restore needs both files.
 	return err
 }
 
@@ -41,7 +48,7 @@ func readManifest(ctx context.Context, store Store, name string, key *seal.Key) 
 		content, err = key.Open(fileLabel(file), content)
 	}
 	if err == nil {
-		err = json.Unmarshal(content, &m)
+		_, err = manifestFormat.Unmarshal(content, &m)
 	}
 	if err != nil {
 		return m, fmt.Errorf("cannot read %s: %w", file, err)

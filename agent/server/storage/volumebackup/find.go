@@ -12,6 +12,7 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/internal/lib/stored"
 )
 
 // shadowPeriod is how long a volume that started empty must have had backups before "latest" prefers them to those of
@@ -97,6 +98,9 @@ func (s *Service) find(ctx context.Context, stores []store, name, instance strin
 	})
 	f := found{name: name, errors: []api.BackupError{}}
 	for i, l := range listings {
+		if l.tooOld && len(l.backups) == 0 {
+			errs[i] = failure("its backups were %w", stored.ErrTooOld)
+		}
 		if len(l.invalid) > 0 {
 			errs[i] = fmt.Errorf("%s is damaged or forged: check who can write to the store, and delete the file",
 				l.invalid[0])

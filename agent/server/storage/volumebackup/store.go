@@ -3,7 +3,6 @@ package volumebackup
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"io/fs"
 	"maps"
@@ -17,6 +16,7 @@ import (
 	"cube/agent/server/storage/backup"
 	"cube/api"
 	"cube/internal/lib/restic"
+	"cube/internal/lib/stored"
 	"cube/internal/protocol/rpc"
 	"cube/internal/protocol/seal"
 )
@@ -50,6 +50,11 @@ type store struct {
 	twin       restic.Twin
 }
 
+// manifestFormat has the changes to manifest. Its number also covers what the manifest leads to: the repository, its
+// password and a database's log. Only the manifest's own place and seal can never change, so that every build can read
+// the number.
+var manifestFormat stored.Format
+
 // manifest is the record of a backup. It is sealed with the recovery key.
 type manifest struct {
 	api.VolumeBackup
@@ -74,6 +79,7 @@ type manifest struct {
 	Log              *logBase `json:",omitempty"`
 	System           uint64   `json:",omitempty"` // see fsm.VolumeBackupResults
 
+	format     int // as it was read; 0 for a new backup
 	repository repository
 	// whileRunning is only set in the result for "latest". It is the newest backup without AfterStop, if there is one.
 	whileRunning *manifest
@@ -91,9 +97,10 @@ func (m *manifest) file() string { return m.repository.record(m.ID + manifestSuf
 // its ancestors', because it can't know that they are gone.
 func (m *manifest) fromThisCluster() bool { return m.Ancestry.Equal(m.repository.ancestry) }
 
-// encode seals the manifest together with its name, so that it can't be copied to another volume.
+// encode seals the manifest together with its name, so that it can't be copied to another volume. A backup keeps
+// its format when its expiry changes.
 func (m *manifest) encode() ([]byte, error) {
-	body, err := json.Marshal(m)
+	body, err := manifestFormat.Marshal(cmp.Or(m.format, manifestFormat.Latest()), m)
 	if err != nil {
 		return nil, err
 	}
@@ -110,6 +117,7 @@ func manifestLabel(file string) string { return "volume backup manifest " + file
 type listing struct {
 	backups []*manifest // newest first
 	invalid []string    // files that look like manifests, but can't be decrypted
+	tooOld  bool        // there are manifests under the name that builds before commit 21961ab5 gave them
 }
 
 // list reads the manifests below a folder, such as NAMESPACE/VOLUME, of the volumes that are selected.
@@ -149,6 +157,7 @@ func (l *listing) add(ctx context.Context, r repository, files []backup.File) er
 	var all errgroup.Group
 	all.SetLimit(parallelReads)
 	for i, f := range files {
+		l.tooOld = l.tooOld || path.Ext(f.Name) == ".json"
 		if path.Ext(f.Name) != manifestSuffix {
 			continue
 		}
@@ -192,7 +201,11 @@ func (r repository) readManifest(ctx context.Context, f backup.File) (*manifest,
 		return nil, errAltered
 	}
 	m := &manifest{repository: r}
-	return m, json.Unmarshal(body, m)
+	m.format, err = manifestFormat.Unmarshal(body, m)
+	if err != nil {
+		return nil, failure("cannot read backup %.8s of %s: %w", path.Base(f.Name), path.Dir(r.name), err)
+	}
+	return m, nil
 }
 
 // nameFor returns the store's name as the caller may see it.
