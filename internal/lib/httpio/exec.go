@@ -77,9 +77,6 @@ func Upgraded(resp *http.Response, from string) (io.ReadWriteCloser, error) {
 			resp.Header.Get("Upgrade"), ProtocolExec)
 	}
 	defer resp.Body.Close()
-	if resp.StatusCode/100 == 2 {
-		return nil, api.Errorf(api.CodeIncompatible, "%s does not support running commands: upgrade the agent", from)
-	}
 	return nil, ResponseError(resp, from)
 }
 

@@ -76,9 +76,6 @@ func (w worker) lend(ctx context.Context, path string, order any, repository htt
 	defer resp.Body.Close()
 	stream, ok := resp.Body.(io.ReadWriteCloser)
 	if !ok || resp.StatusCode != http.StatusSwitchingProtocols {
-		if resp.StatusCode < http.StatusMultipleChoices || resp.StatusCode == http.StatusNotFound {
-			return nil, api.Errorf(api.CodeNotSupported, "the node can't back up volumes: upgrade its agent")
-		}
 		return nil, httpio.ResponseError(resp, "the node")
 	}
 	call, end := context.WithCancel(ctx)

@@ -126,9 +126,6 @@ func (w worker) Stats(ctx context.Context) (*api.NodeLoad, error) {
 
 func (w worker) Usage(ctx context.Context, allocations []api.ID) ([]model.AllocationUsage, error) {
 	measured, err := askNode[[]model.AllocationUsage](ctx, w, pathUsage, &allocations, maxInternalBody)
-	if api.CodeOf(err) == api.CodeNotFound {
-		err = api.Errorf(api.CodeNotSupported, "the agent does not report resource usage: upgrade the agent")
-	}
 	if err != nil {
 		return nil, err
 	}

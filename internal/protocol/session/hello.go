@@ -11,10 +11,8 @@ import (
 type Protocol byte
 
 const (
-	RPC Protocol = 2 // carries RPC calls and HTTP requests; see Session
-	// Raft is the Raft transport protocol. Older builds use protocol number 1 for Raft and don't check
-	// Hello.StateVersions. The number was changed so that those builds reject the connection.
-	Raft Protocol = 3
+	RPC  Protocol = 2 // carries RPC calls and HTTP requests; see Session
+	Raft Protocol = 3 // carries Raft's transport
 )
 
 // Hello is the handshake message sent by the dialing side. Each string field is limited to 255 bytes.
