@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -17,6 +16,7 @@ import (
 	"cube/api"
 	"cube/internal/lib/atomicfile"
 	"cube/internal/lib/dirtree"
+	"cube/internal/lib/stored"
 	"cube/internal/model"
 )
 
@@ -60,17 +60,22 @@ func newID() string {
 	return hex.EncodeToString(id[:])
 }
 
-func readJSON(file string, v any) error {
+// recordFormat has the changes to the records of volumes, of the trash and of restores. Each has its own number, because
+// the volumes may be on a disk that moves to another machine. It also covers the seed's attribute of the volume.
+var recordFormat stored.Format
+
+func readRecord(file string, v any) error {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return err
 	}
-	return json.Unmarshal(text, v)
+	_, err = recordFormat.Unmarshal(text, v)
+	return err
 }
 
-// writeJSON writes a file atomically: after a crash, it is either complete or as it was.
-func writeJSON(file string, v any) error {
-	text, err := json.Marshal(v)
+// writeRecord writes a file atomically: after a crash, it is either complete or as it was.
+func writeRecord(file string, v any) error {
+	text, err := recordFormat.Marshal(recordFormat.Latest(), v)
 	if err != nil {
 		return err
 	}
@@ -98,7 +103,7 @@ func (s *Store) write(name string, r record) error {
 	if err := os.MkdirAll(s.dir, 0o711); err != nil {
 		return err
 	}
-	if err := writeJSON(file, r); err != nil {
+	if err := writeRecord(file, r); err != nil {
 		return err
 	}
 	all[name] = r
@@ -123,7 +128,7 @@ func (s *Store) loadHosted() (problems error) {
 			continue
 		}
 		var r record
-		err := readJSON(s.path(hostPrefix+v.Name), &r)
+		err := readRecord(s.path(hostPrefix+v.Name), &r)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			s.saveObserved(v.Name, record{CopyRecord: api.CopyRecord{ID: newID()}})

@@ -165,7 +165,7 @@ func (s *Store) awaitInstall(c model.VolumeChange, r replacement) error {
 	if err := checkMovable(r.New); err != nil {
 		return err
 	}
-	err := writeJSON(s.path(phaseStaged+c.Name), r)
+	err := writeRecord(s.path(phaseStaged+c.Name), r)
 	if err == nil && s.directory(c.Name) == "" {
 		_, err = s.create(c)
 	}
@@ -332,7 +332,7 @@ func checkWritable(dir string, entries []fs.DirEntry) error {
 }
 
 func (s *Store) readReplacement(phase, name string) (r replacement, err error) {
-	err = readJSON(s.path(phase+name), &r)
+	err = readRecord(s.path(phase+name), &r)
 	return r, err
 }
 

@@ -102,6 +102,9 @@ func (s *Store) Find() ([]api.NodeVolume, error) {
 
 // makeReady finishes a restore that a crash has interrupted. It returns an error unless the volume is whole.
 func (s *Store) makeReady(v api.NodeVolume) error {
+	if !v.System && s.record(v.Name).ID == "" { // Using the volume would overwrite the record.
+		return fmt.Errorf("volume %s is unavailable without its record", v.Name)
+	}
 	if err := s.finishReplacement(v.Name); err != nil {
 		return err
 	}
@@ -260,7 +263,7 @@ func (s *Store) load() error {
 	for _, file := range files {
 		name := strings.TrimSuffix(filepath.Base(file), ".json")
 		var r record
-		err := readJSON(file, &r)
+		err := readRecord(file, &r)
 		if err == nil {
 			if wrong := api.CheckVolumeName(name); wrong != nil {
 				err = fmt.Errorf("the name %w", wrong)

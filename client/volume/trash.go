@@ -55,7 +55,7 @@ func (s *Store) trash() (copies []api.TrashedCopy) {
 }
 
 func (s *Store) trashed(id string) (t api.TrashedCopy, err error) {
-	err = readJSON(s.trashPath(id, trashRecord), &t)
+	err = readRecord(s.trashPath(id, trashRecord), &t)
 	t.Path = s.trashPath(id, trashData)
 	return t, err
 }
@@ -93,7 +93,7 @@ func (s *Store) writeTrashEntry(t api.TrashedCopy) error {
 	if err := os.MkdirAll(s.trashPath(t.ID), 0o700); err != nil {
 		return err
 	}
-	if err := writeJSON(s.trashPath(t.ID, trashRecord), t); err != nil {
+	if err := writeRecord(s.trashPath(t.ID, trashRecord), t); err != nil {
 		return err
 	}
 	if err := atomicfile.SyncDir(s.path(trashDir)); err != nil {
@@ -222,5 +222,5 @@ func (s *Store) setTrashedSize(id string, size int64) error {
 		return err
 	}
 	t.Size = size
-	return writeJSON(s.trashPath(id, trashRecord), t)
+	return writeRecord(s.trashPath(id, trashRecord), t)
 }

@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -8,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+
+	"cube/internal/lib/atomicfile"
 )
 
 // writableDir is a configured volume that has been mounted with write access.
@@ -73,7 +76,11 @@ func (w *writableHistory) load() error {
 	if w.loaded {
 		return nil
 	}
-	if err := readJSON(w.file, &w.dirs); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	text, err := os.ReadFile(w.file)
+	if err == nil {
+		err = json.Unmarshal(text, &w.dirs)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("failed to read %s (restore it, or drain the node and delete it): %w", w.file, err)
 	}
 	w.loaded = true
@@ -84,7 +91,8 @@ func (w *writableHistory) save(dirs []writableDir) error {
 	if err := os.MkdirAll(filepath.Dir(w.file), 0o700); err != nil {
 		return err
 	}
-	if err := writeJSON(w.file, dirs); err != nil {
+	text, _ := json.Marshal(dirs) // never fails
+	if err := atomicfile.Write(w.file, append(text, '\n')); err != nil {
 		return err
 	}
 	w.dirs = dirs

@@ -14,6 +14,7 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
+	"cube/internal/lib/stored"
 )
 
 // SavedLogin is an entry in the file that 'cube login' writes. The file has one entry per cluster, newest first.
@@ -25,6 +26,9 @@ type SavedLogin struct {
 	Token   string
 	Expires time.Time `json:",omitzero"` // only set for single sign-on
 }
+
+// loginFormat has the changes to SavedLogin. Each entry has its own number.
+var loginFormat stored.Format
 
 // loginFile returns the path of the login file, or "" if the user has no home directory.
 func (m *Meta) loginFile() string {
@@ -45,12 +49,40 @@ func (m *Meta) LoadLogins() (logins []SavedLogin, err error) {
 	}
 	text, err := os.ReadFile(path)
 	if err == nil {
-		err = json.Unmarshal(text, &logins)
+		logins, err = decodeLogins(text)
+	}
+	if errors.Is(err, stored.ErrNewer) {
+		return nil, fmt.Errorf("failed to read %s: %w. Upgrade the cube command", path, err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("failed to read %s (%w): delete it and log in again", path, PlainPathError(err))
 	}
 	return logins, nil
+}
+
+func decodeLogins(text []byte) ([]SavedLogin, error) {
+	var entries []json.RawMessage
+	if err := json.Unmarshal(text, &entries); err != nil {
+		return nil, err
+	}
+	logins := make([]SavedLogin, len(entries))
+	for i, entry := range entries {
+		if _, err := loginFormat.Unmarshal(entry, &logins[i]); err != nil {
+			return nil, err
+		}
+	}
+	return logins, nil
+}
+
+func encodeLogins(logins []SavedLogin) (text string, err error) {
+	entries := make([]json.RawMessage, len(logins))
+	for i, login := range logins {
+		entries[i], err = loginFormat.Marshal(loginFormat.Latest(), login)
+		if err != nil {
+			return "", err
+		}
+	}
+	return WriteJSON(entries, "  ")
 }
 
 // SaveLogins atomically replaces the login file. Only the file's owner can read it.
@@ -59,7 +91,7 @@ func (m *Meta) SaveLogins(logins []SavedLogin) error {
 	if path == "" {
 		return errors.New("cannot save the login because neither HOME nor XDG_CONFIG_HOME is set")
 	}
-	text, err := WriteJSON(append([]SavedLogin{}, logins...), "  ")
+	text, err := encodeLogins(logins)
 	if err == nil {
 		err = os.MkdirAll(filepath.Dir(path), 0o700)
 	}

@@ -1,0 +1,11 @@
+package logship
+
+import (
+	"testing"
+
+	"cube/internal/test/storedtest"
+)
+
+func TestStoredFields(t *testing.T) {
+	storedtest.KeepsFields(t, storedtest.Values{"position": position{}})
+}
