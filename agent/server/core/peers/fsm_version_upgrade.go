@@ -46,8 +46,8 @@ func (s *Service) raiseFSMVersion(ctx context.Context) error {
 
 // TryRaiseFSMVersion switches to the highest FSM version that all servers support. It only fails if the write does.
 func (s *Service) TryRaiseFSMVersion(ctx context.Context) error {
-	version := s.commonFSMVersion()
-	if version <= s.replica.FSMVersion() {
+	version, before := s.commonFSMVersion(), s.replica.FSMVersion()
+	if version <= before {
 		return nil
 	}
 	if err := s.RequireFSMVersion(ctx, version); err != nil {
@@ -57,7 +57,7 @@ func (s *Service) TryRaiseFSMVersion(ctx context.Context) error {
 	if _, err := s.replica.Apply(&fsm.RaiseFSMVersion{Version: version}, replica.LoopOrigin("lead")); err != nil {
 		return err
 	}
-	if version > 1 {
+	if before > 0 { // A new cluster has nothing to switch from.
 		s.logger.Info("switched to a new FSM version", "state_version", fsm.StateVersion(version))
 	}
 	return nil
