@@ -7,64 +7,94 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
 	"cube/fsm"
 )
 
-// NextVersion returns a file for 'go build -overlay' that freezes the current FSM version and adds another. That has
-// new formats and a new rule: it appends an exclamation mark to the reason for a node's eligibility. The calling test
-// must be in a package directly below internal.
+// NextVersion returns a file for 'go build -overlay' that freezes the current FSM version and adds another, in the way
+// that fsm/DESIGN.md describes. The new version has
+//
+//   - a table of notes, with the command PutNote,
+//   - the field Colour in tasks,
+//   - new names for a field of a command and of a row,
+//   - and a rule that appends an exclamation mark to the reason for a node's eligibility.
+//
+// The calling test must be two levels below internal.
 func NextVersion(t *testing.T) string {
-	current := strings.Fields(strings.NewReplacer(".", " ", "-", " ").Replace(fsm.StateVersion(fsm.LatestVersion)))
-	return overlay(t, map[string]string{
-		`const LatestVersion uint16 = \d+`: "$0 + 1",
-		`entryFormat += \d+`:               "$0 + 1",
-		`snapshotFormat += \d+`:            "$0 + 1",
-		`func \(s \*state\) dispatch\(c \*Command\) Result \{`: fmt.Sprintf(
-			`$0 if b, ok := c.Body.(*SetEligibility); ok && s.fsmVersion >= %d { b.Reason += "!" }`,
-			fsm.LatestVersion+1),
-		`func formatsOf\(version uint16\) formats \{`: fmt.Sprintf(
-			"$0 if max(version, 1) == %s { return formats{%s, %s, %q} }",
-			current[0], current[1], current[2], current[3]),
-		`fsm\.state\.dispatch \w+`: "fsm.state.dispatch changed", // in version.sum
-	})
+	root, err := filepath.Abs("../../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	o := overlay{t: t, root: root, files: map[string]string{}}
+	_, hash, _ := strings.Cut(fsm.StateVersion(fsm.LatestVersion), "-")
+	sections := regexp.MustCompile(`section: (\d+),`).FindAllStringSubmatch(o.read("fsm/tables.go"), -1)
+	lastSection, _ := strconv.Atoi(sections[len(sections)-1][1]) // It consists of digits.
+
+	o.edit("fsm/compatibility.go", `const LatestVersion uint16 = \d+`, "$0 + 1")
+	o.edit("fsm/compatibility.go", `return map\[uint16\]layout\{`,
+		fmt.Sprintf("$0 %d: {199, %d, TableNotes, %q},", fsm.LatestVersion, lastSection, hash))
+	o.edit("fsm/version.sum", `fsm\.state\.dispatch \w+`, "fsm.state.dispatch changed")
+
+	o.files["fsm/note.go"] = o.read("internal/test/fsmedit/testdata/note.go")
+	o.files["fsm/note_test.go"] = o.read("internal/test/fsmedit/testdata/note_test.go")
+	o.edit("fsm/watch.go", `\ttableCount\n`, "TableNotes\n$0")
+	o.edit("fsm/tables.go", `type tables struct \{`, "$0 notes []string")
+	o.edit("fsm/tables.go", `\n\}\n\nfunc newTables`,
+		fmt.Sprintf("\n{section: %d, persist: (*tables).persistNotes, restore: (*loader).restoreNote},$0", lastSection+1))
+	o.edit("fsm/command.go", `commandType\{\n\t1:`, `commandType{200: command[PutNote]("put-note"), 1:`)
+
+	o.edit("api/task.go", `type Task struct \{`, "$0 Colour string `json:\",omitempty\"`")
+	o.edit("fsm/eligibility.go", `(type SetEligibility struct \{\s+Node +string)`, "$1 `json:\"Machine\"`")
+	o.edit("fsm/secret.go", `(?s)(type Secret struct \{.*?Versions +\S+)`, "$1 `json:\"History\"`")
+	o.edit("fsm/migrations.go", `\n\}\n$`, "\nnextStep,$0")
+
+	o.edit("fsm/command.go", `func \(s \*state\) dispatch\(c \*Command\) Result \{`,
+		`$0 if b, ok := c.Body.(*SetEligibility); ok && s.fsmVersion == LatestVersion { b.Reason += "!" }`)
+	return o.write()
 }
 
-// overlay edits copies of the files of package fsm. edits maps regular expressions to their replacements.
-func overlay(t *testing.T, edits map[string]string) string {
-	check := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+// overlay holds the edited files, by their paths in the repository.
+type overlay struct {
+	t     *testing.T
+	root  string
+	files map[string]string
+}
+
+func (o overlay) read(file string) string {
+	if text, ok := o.files[file]; ok {
+		return text
 	}
-	source, err := filepath.Abs("../../../fsm")
-	check(err)
-	files, err := filepath.Glob(filepath.Join(source, "*.*"))
-	check(err)
-	dir := t.TempDir()
+	text, err := os.ReadFile(filepath.Join(o.root, file))
+	if err != nil {
+		o.t.Fatal(err)
+	}
+	return string(text)
+}
+
+func (o overlay) edit(file, pattern, replacement string) {
+	re, text := regexp.MustCompile(pattern), o.read(file)
+	if n := len(re.FindAllString(text, -1)); n != 1 {
+		o.t.Fatalf("%s must match once in %s, but matches %d times", pattern, file, n)
+	}
+	o.files[file] = re.ReplaceAllString(text, replacement)
+}
+
+func (o overlay) write() string {
+	dir := o.t.TempDir()
+	save := func(name string, content []byte) string {
+		path := filepath.Join(dir, name)
+		if err := os.WriteFile(path, content, 0o600); err != nil {
+			o.t.Fatal(err)
+		}
+		return path
+	}
 	copies := map[string]string{}
-	applied := 0
-	for _, file := range files {
-		text, err := os.ReadFile(file)
-		check(err)
-		for pattern, replacement := range edits {
-			if re := regexp.MustCompile(pattern); re.Match(text) {
-				text = re.ReplaceAll(text, []byte(replacement))
-				copies[file] = filepath.Join(dir, filepath.Base(file))
-				check(os.WriteFile(copies[file], text, 0o600))
-				applied++
-			}
-		}
+	for file, text := range o.files {
+		copies[filepath.Join(o.root, file)] = save(strings.ReplaceAll(file, "/", "-"), []byte(text))
 	}
-	if applied != len(edits) {
-		t.Fatalf("each of these edits must match one file in fsm, but there are %d matches: %q", applied, edits)
-	}
-	config, err := json.Marshal(map[string]any{"Replace": copies})
-	check(err)
-	path := filepath.Join(dir, "overlay.json")
-	check(os.WriteFile(path, config, 0o600))
-	return path
+	config, _ := json.Marshal(map[string]any{"Replace": copies}) // never fails
+	return save("overlay.json", config)
 }
