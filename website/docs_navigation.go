@@ -63,6 +63,9 @@ func navigation() []group {
 			{"api", "HTTP API", "Conventions, clients, streams, and the permission for each route."},
 			{"limits", "Limits and timeouts", "How much one namespace can use, and how long Cube waits."},
 		}},
+		{Title: "Changes", entries: []entry{
+			{"changelog", "Changelog", "What you notice after an upgrade, and what to do."},
+		}},
 		{Title: "Internals", folder: "internals", entries: []entry{
 			{"architecture", "Architecture", "How the code is organized."},
 			{"performance", "Performance", "Deployment and recovery times, what Cube costs, and how far it scales."},
@@ -75,7 +78,7 @@ func navigation() []group {
 type group struct {
 	Title   string
 	Pages   []*page
-	folder  string // below docs/; empty for the main path
+	folder  string // below docs/; empty for the main path and the changelog
 	entries []entry
 }
 
