@@ -21,11 +21,12 @@ const (
 	timeLayout     = "20060102-150405"
 	snapshotSuffix = ".state"
 	manifestSuffix = ".manifest"
+	tooOldSuffix   = ".snap" // of the snapshots that builds before commit 21961ab5 wrote
 )
 
-// isTooOld reports whether a file is a snapshot under the name that builds before commit 21961ab5 gave it.
+// isTooOld reports whether a file is a backup with tooOldSuffix.
 func isTooOld(file string) bool {
-	name, ok := strings.CutSuffix(file, ".snap")
+	name, ok := strings.CutSuffix(file, tooOldSuffix)
 	return ok && len(parseFileList([]string{name + snapshotSuffix})) > 0
 }
 

@@ -3,10 +3,12 @@ package backup
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"strings"
 
 	"cube/api"
+	"cube/internal/lib/stored"
 	"cube/internal/protocol/seal"
 )
 
@@ -43,6 +45,11 @@ func fetchFrom(ctx context.Context, store Store, name string, key *seal.Key) ([]
 	ctx, cancel := untilStalled(ctx, transferTimeout)
 	defer cancel()
 	m, err := readManifest(ctx, store, name, key)
+	if errors.Is(err, fs.ErrNotExist) {
+		if _, missing := store.Size(ctx, name+tooOldSuffix); missing == nil {
+			return nil, fmt.Errorf("the backup was %w", stored.ErrTooOld)
+		}
+	}
 	if err != nil {
 		return nil, err
 	}

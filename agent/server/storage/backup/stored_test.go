@@ -18,12 +18,17 @@ func TestBackupOfAnotherBuildIsRefusedWithTheReason(t *testing.T) {
 		_, err := listBackups(t.Context(), []Target{{Store: store}}, key).Latest()
 		return err
 	}
-	check(t, store.Put(t.Context(), name+".snap", nil))
+	byName := func() error {
+		_, err := fetch(t.Context(), []Target{{Store: store}}, name, key)
+		return err
+	}
+	check(t, store.Put(t.Context(), name+".snap", []byte("state")))
 	wantError(t, latest(), "before commit 21961ab5")
+	wantError(t, byName(), "before commit 21961ab5")
 
 	check(t, store.Put(t.Context(), name+snapshotSuffix, nil))
-	check(t, store.Put(t.Context(), name+manifestSuffix, key.Seal(fileLabel(name+manifestSuffix), []byte(`{"Format":99}`))))
+	newer := key.Seal(fileLabel(name+manifestSuffix), []byte(`{"Format":99}`))
+	check(t, store.Put(t.Context(), name+manifestSuffix, newer))
 	wantError(t, latest(), "newer version of Cube (format 99")
-	_, err := fetch(t.Context(), []Target{{Store: store}}, name, key)
-	wantError(t, err, "newer version of Cube (format 99")
+	wantError(t, byName(), "newer version of Cube (format 99")
 }
