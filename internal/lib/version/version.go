@@ -10,7 +10,7 @@ import (
 // never modified at run time.
 var (
 	// Number is the version of this build. Release versions have no "-dev" suffix.
-	Number = "0.1.0-dev"
+	Number = "0.2.0-dev"
 
 	commit string
 	date   string // RFC 3339
