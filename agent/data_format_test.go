@@ -61,7 +61,8 @@ func TestNewerDirectoryIsRefusedAndUntouched(t *testing.T) {
 		cfg.Network = fakeNetwork{own: "127.0.0.1"}
 		cfg.DataDir = t.TempDir()
 		file := filepath.Join(cfg.DataDir, role, formatFile)
-		if err := errors.Join(os.Mkdir(filepath.Dir(file), 0o700), os.WriteFile(file, []byte(`{"Format":99}`), 0o600)); err != nil {
+		err := errors.Join(os.Mkdir(filepath.Dir(file), 0o700), os.WriteFile(file, []byte(`{"Format":99}`), 0o600))
+		if err != nil {
 			t.Fatal(err)
 		}
 		_, startErr := New(cfg, io.Discard)

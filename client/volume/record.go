@@ -60,8 +60,8 @@ func newID() string {
 	return hex.EncodeToString(id[:])
 }
 
-// recordFormat has the changes to the records of volumes, of the trash and of restores. Each has its own number, because
-// the volumes may be on a disk that moves to another machine. It also covers the seed's attribute of the volume.
+// recordFormat has the changes to the records of volumes, of the trash and of restores. Each has its own number,
+// because the volumes may be on a disk that moves to another machine. A volume's number also covers its seedRecord.
 var recordFormat stored.Format
 
 func readRecord(file string, v any) error {

@@ -26,7 +26,8 @@ func TestNewerRecordsAreRefusedAndUntouched(t *testing.T) {
 	n := newNode(t)
 	files := []string{n.s.path("data.json"), n.s.path(hostPrefix + "assets"), n.s.trashPath("old", trashRecord)}
 	for _, file := range files {
-		if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, []byte(newer), 0o600)); err != nil {
+		err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, []byte(newer), 0o600))
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -20,7 +20,8 @@ func TestLoginsOfOtherBuilds(t *testing.T) {
 	home := t.TempDir()
 	m := &Meta{Getenv: func(string) string { return home }}
 	load := func(text []byte) ([]SavedLogin, error) {
-		if err := errors.Join(os.MkdirAll(filepath.Dir(m.loginFile()), 0o700), os.WriteFile(m.loginFile(), text, 0o600)); err != nil {
+		file := m.loginFile()
+		if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, text, 0o600)); err != nil {
 			t.Fatal(err)
 		}
 		return m.LoadLogins()

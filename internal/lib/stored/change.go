@@ -58,10 +58,9 @@ func (f Format) Fields(number int, t reflect.Type) (fields []Field) {
 		tag, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 		inner := indirect(field.Type)
 		switch {
-		case tag == "-":
 		case field.Anonymous && tag == "" && inner.Kind() == reflect.Struct:
 			fields = append(fields, f.Fields(number, inner)...)
-		case field.IsExported():
+		case field.IsExported() && tag != "-":
 			name := cmp.Or(tag, field.Name)
 			today := Field{GoName: field.Name, Name: name, Stored: name, Type: inner}
 			fields = append(fields, f.trace(number, t, today))

@@ -91,7 +91,8 @@ func TestEachFormatHasItsOwnNames(t *testing.T) {
 
 func TestOldFormatRefusesANewKey(t *testing.T) {
 	_, err := format.Encode(1, host{Failover: true})
-	if got, _ := errors.AsType[*stored.MissingFieldError](err); got == nil || got.Field != "failover" || got.Since != 2 {
+	got, _ := errors.AsType[*stored.MissingFieldError](err)
+	if got == nil || got.Field != "failover" || got.Since != 2 {
 		t.Errorf("format 1: got %v", err)
 	}
 	if _, err := format.Encode(2, host{Failover: true}); err != nil {

@@ -152,13 +152,15 @@ func (f *firstRelease) readStore(flags string) {
 func (f *firstRelease) hasEverything() {
 	f.t.Helper()
 	f.prints("200|20100", countOrders)
-	f.prints("grüße, \"world\"\nfrom the seed\nan early upload\na late upload", "curl -fsS --cacert /mnt/seen/shop.pem "+
-		"--resolve shop.test:443:10.77.0.1 'https://shop.test/{greeting,uploads/seeded.txt,uploads/early.txt,uploads/late.txt}'")
+	f.prints("grüße, \"world\"\nfrom the seed\nan early upload\na late upload",
+		"curl -fsS --cacert /mnt/seen/shop.pem --resolve shop.test:443:10.77.0.1 "+
+			"'https://shop.test/{greeting,uploads/seeded.txt,uploads/early.txt,uploads/late.txt}'")
 	f.prints("in no backup", "cube secret get late")
-	f.prints("pony", "CUBE_ADDR=10.77.0.1:5556 CUBE_TOKEN_FILE=/mnt/seen/deploy.token cube exec shop/db -- printenv POSTGRES_PASSWORD")
-	f.hasWhatWasSeen("task history shop", "task history office:notes", "task history report", "secret list", "token list",
-		"access list", "route", "certificate list", "volume list", "volume backup list", "operator backup list",
-		"image list", "namespace list", "settings show", "audit")
+	f.prints("pony", "CUBE_ADDR=10.77.0.1:5556 CUBE_TOKEN_FILE=/mnt/seen/deploy.token "+
+		"cube exec shop/db -- printenv POSTGRES_PASSWORD")
+	f.hasWhatWasSeen("task history shop", "task history office:notes", "task history report", "secret list",
+		"token list", "access list", "route", "certificate list", "volume list", "volume backup list",
+		"operator backup list", "image list", "namespace list", "settings show", "audit")
 	f.readStore("")
 }
 

@@ -74,7 +74,8 @@ func (l *lister) line(path, text string) { l.lines = append(l.lines, path+" "+te
 
 func (l *lister) add(path string, t reflect.Type, outer []reflect.Type) {
 	_, isText := reflect.New(t).Interface().(encoding.TextMarshaler)
-	switch kind := t.Kind(); {
+	kind := t.Kind()
+	switch {
 	case isText:
 		l.line(path, "text")
 	case slices.Contains(outer, t):
