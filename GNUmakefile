@@ -155,8 +155,9 @@ check-static:
 	GOGC=200 $(GO) run $(STATICCHECK) -tags integration,rclone,compose,long ./...
 
 .PHONY: check-ui
-check-ui: $(UI_PACKAGES) # check the web UI's types and formatting, and that website/dist is up to date
-	cd website/ui && npm run --silent check && npx vite build --logLevel warn --outDir ../../bin/dist
+check-ui: $(UI_PACKAGES) # check the web UI's types, formatting and lint rules, and that website/dist is up to date
+	cd website/ui && npm run --silent check && npm run --silent lint
+	cd website/ui && npx vite build --logLevel warn --outDir ../../bin/dist
 	@# Compare the uncompressed files, because different versions of gzip may produce different bytes.
 	@rm -rf bin/committed; cp -R website/dist bin/committed; gzip -dr bin/committed/assets
 	@diff -rq bin/dist bin/committed || { echo "website/dist is out of date: run make ui" >&2; exit 1; }
