@@ -44,7 +44,7 @@ test-all: tools ## also run the slow tests, and those with Docker and a browser;
 
 .PHONY: test-slow
 test-slow: ## run what 'make test' leaves out or shortens to save time
-	@found=$$(.ci/find-tests Test internal/test/tier 'tier[.](Slow|Search)[(]' && .ci/find-tests Test '"pgregory.net/rapid"'); \
+	@found=$$(.ci/find-tests Test internal/test/tier 'tier[.]Slow[(]' && .ci/find-tests Test '"pgregory.net/rapid"'); \
 		$(TEST) -count=1 -run "^($$(echo "$$found" | cut -d' ' -f2 | paste -sd'|'))\$$" $(SLOWEST) $$(echo "$$found" | cut -d' ' -f1)
 
 .PHONY: test-bench

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"sync"
@@ -16,7 +15,6 @@ import (
 	"cube/api"
 	"cube/api/rest"
 	"cube/internal/lib/httpio"
-	"cube/internal/test/tier"
 )
 
 // counter is a cluster with one job. Reads return the job's version, and take some time, as on a real leader.
@@ -207,62 +205,20 @@ func TestPanicReachesAllSharedRequests(t *testing.T) {
 	})
 }
 
-// TestSharedReadsAreCurrent checks that no response is older than its request.
-func TestSharedReadsAreCurrent(t *testing.T) {
-	tier.Search(t, tier.Seeds{Short: 1, CI: 3, Long: 200}, searchForStaleReads)
-}
-
-func searchForStaleReads(t *testing.T, seed uint64) {
+// A read that has seen the state is too old for a request that arrives after the next change.
+func TestLateRequestGetsItsOwnRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		random := rand.New(rand.NewPCG(seed, 1))
-		var guard sync.Mutex
-		up := func(limit time.Duration) time.Duration {
-			guard.Lock()
-			defer guard.Unlock()
-			return time.Duration(random.Int64N(int64(limit)))
-		}
 		c := newCounter()
-		c.took = func() time.Duration { return up(5 * time.Millisecond) }
 		h := ownerHandler(c)
-		ctx, stop := context.WithCancel(t.Context())
-		var writer, readers sync.WaitGroup
-		writer.Go(func() {
-			for version := uint64(2); ctx.Err() == nil; version++ {
-				time.Sleep(up(10 * time.Millisecond))
-				c.set(version)
-			}
-		})
-		responses := 0
-		for range 50 {
-			readers.Go(func() {
-				index := uint64(0)
-				for range 100 {
-					time.Sleep(up(10 * time.Millisecond))
-					before := c.now()
-					mine, leave := context.WithTimeout(ctx, time.Millisecond+up(40*time.Millisecond))
-					a := request(mine, h,
-						fmt.Sprintf("/v1/jobs/web?index=%d&wait=%s", index, time.Millisecond+up(40*time.Millisecond)))
-					leave()
-					if a.Code != http.StatusOK {
-						continue // the request was cancelled
-					}
-					var got uint64
-					if _, err := fmt.Sscan(a.Header().Get(rest.HeaderIndex), &got); err != nil || got < before {
-						t.Errorf("seed %d: got version %d (%v), but version %d existed before the request", seed,
-							got, err, before)
-					}
-					guard.Lock()
-					responses++
-					guard.Unlock()
-					index = []uint64{got, got, 0}[up(3)]
-				}
-			})
-		}
-		readers.Wait()
-		stop()
-		writer.Wait()
-		if c.reads.Load() >= int64(responses) {
-			t.Errorf("%d responses took %d reads, so none were shared", responses, c.reads.Load())
+		early := together(t.Context(), h, 1, always("/v1/jobs/web?index=1"))
+		synctest.Wait()
+		c.set(2)
+		time.Sleep(c.took() * 3 / 2) // The read has seen version 2, and has yet to return.
+		c.set(3)
+		late := request(t.Context(), h, "/v1/jobs/web?index=1")
+		first, second := early()[0].Header().Get(rest.HeaderIndex), late.Header().Get(rest.HeaderIndex)
+		if first != "2" || second != "3" {
+			t.Errorf("got versions %q and %q, want 2 and 3", first, second)
 		}
 	})
 }

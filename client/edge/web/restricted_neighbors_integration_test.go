@@ -33,14 +33,14 @@ const (
 	openPage       = "open page"
 )
 
-func TestRealBackends(t *testing.T) {
-	backends := startBackends(t)
-	tier.Search(t, tier.Seeds{Short: 1, CI: 1, Long: 20}, func(t *testing.T, seed uint64) {
-		for i, b := range backends {
-			g := generator{rand.New(rand.NewPCG(seed, uint64(i)))}
-			t.Run(b.name, func(t *testing.T) { searchForBypass(t, b, g) })
-		}
-	})
+// The seed fixes every request, and they are sent one after another.
+func TestRealBackends(t *testing.T) { probeBackends(t, startBackends(t), 1) }
+
+func probeBackends(t *testing.T, backends []backend, seed uint64) {
+	for i, b := range backends {
+		g := generator{rand.New(rand.NewPCG(seed, uint64(i)))}
+		t.Run(b.name, func(t *testing.T) { searchForBypass(t, b, g) })
+	}
 }
 
 func searchForBypass(t *testing.T, b backend, g generator) {

@@ -15,25 +15,7 @@ import (
 	"cube/api/rest"
 	"cube/client/driver"
 	"cube/internal/test/memnet"
-	"cube/internal/test/tier"
 )
-
-// TestCarelessBatchWork searches for ways to lose, repeat or hold up pieces of work. An operator changes a job array
-// and a queue of runs, while programs fail and machines die or slow down. It checks that:
-//
-//   - no more pieces go at once than parallel has allowed, and none runs twice, unless a machine has failed;
-//   - a run only starts on the node that was chosen for it;
-//   - a task's token works as long as its instance runs, and not much longer;
-//   - what stays broken is announced, and what is repaired is closed;
-//   - in the end, the array is complete and each result has arrived once;
-//   - what is shown as complete has run to its end.
-//
-// See TestCarelessOperator for the seeds.
-func TestCarelessBatchWork(t *testing.T) {
-	tier.Search(t, tier.Seeds{Short: 1, CI: 3, Long: 200}, func(t *testing.T, seed uint64) {
-		withBatchOperator(t, seed, (*batchOperator).history)
-	})
-}
 
 // batchOperator is an operator who runs the array "frames", and dispatches the job "piece".
 type batchOperator struct {
@@ -97,6 +79,11 @@ func (o *batchOperator) history() {
 			o.work.allowRepeats(array.Tasks[0].Name)
 		}
 	}
+	o.endHistory()
+}
+
+// endHistory checks the alarms, repairs the machines, and waits for the rest of the work.
+func (o *batchOperator) endHistory() {
 	o.checkAnnounced(nil)
 	o.step(o.finish, nil)
 	o.step(o.checkTokens, nil)

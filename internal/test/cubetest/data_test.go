@@ -4,7 +4,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -17,58 +16,11 @@ import (
 
 	"cube/api"
 	"cube/internal/test/memnet"
-	"cube/internal/test/tier"
 )
 
 var verbose = flag.Bool("screens", false, "show all screens and the agents' logs if TestCarelessOperator fails")
 
 const operatorSteps = 25 // The story of a longer history is hard to read.
-
-// TestCarelessOperator searches for ways to lose data. Programs write to their volumes while machines fail, and an
-// operator types random commands, says yes to every question and follows Cube's advice. It checks that:
-//
-//   - a program finds every acknowledged write, unless Cube has named the loss and got consent;
-//   - a restore loses no write from before the moment that Cube has stated;
-//   - no volume has two writers;
-//   - no command destroys the data of a volume for good, unless Cube has said so about that copy;
-//   - backups don't end without consent;
-//   - harmless commands are not refused, and suggested ones work;
-//   - what stays broken is announced, and what is repaired is closed;
-//   - all screens give the same advice for a dead machine, and it gets the app running, with its volumes of one moment;
-//   - a disk that has gone back in time is reported, and so is a restore that goes back past a release step;
-//   - in the end, Cube's advice gets every app running, and needs no consent if the data is intact.
-func TestCarelessOperator(t *testing.T) {
-	history := countingExcuses(t)
-	tier.Search(t, tier.Seeds{Short: 2, CI: 8, Long: 500}, func(t *testing.T, seed uint64) {
-		withOperator(t, seed, history, varietyFor(seed).apply, withPager)
-	})
-}
-
-// TestCarelessTogether is like TestCarelessOperator for jobs that only move as a whole.
-func TestCarelessTogether(t *testing.T) {
-	history := countingExcuses(t)
-	tier.Search(t, tier.Seeds{Short: 1, CI: 2, Long: 100}, func(t *testing.T, seed uint64) {
-		withOperator(t, seed, history, variety{together: true}.apply, withPager)
-	})
-}
-
-// countingExcuses returns operator.history. When the test ends, it logs the excuses that all histories have needed.
-func countingExcuses(t *testing.T) func(*operator) {
-	totals := map[string]int{}
-	t.Cleanup(func() {
-		for _, name := range slices.Sorted(maps.Keys(totals)) {
-			t.Logf("excused %5d: %s", totals[name], name)
-		}
-	})
-	return func(o *operator) {
-		o.history()
-		o.mu.Lock()
-		defer o.mu.Unlock()
-		for name, n := range o.excuses {
-			totals[name] += n
-		}
-	}
-}
 
 func withOperator(t *testing.T, seed uint64, work func(*operator), options ...func(*operator)) {
 	memnet.Bubble(t, func(t *testing.T) {
@@ -160,6 +112,11 @@ func (o *operator) history() {
 		o.consents = o.r.IntN(3) > 0
 		o.step(pick(o.r, deck...).do, pick(o.r, o.apps...))
 	}
+	o.endHistory()
+}
+
+// endHistory checks the alarms, repairs the machines, and brings back every app.
+func (o *operator) endHistory() {
 	o.checkAnnounced(o.idleJobs)
 	for _, m := range o.Clients {
 		if o.faults[m] != "" {

@@ -20,7 +20,6 @@ import (
 	"cube/fsm"
 	"cube/internal/model"
 	"cube/internal/test/memnet"
-	"cube/internal/test/tier"
 )
 
 const (
@@ -30,19 +29,6 @@ const (
 	calm  = 5 * time.Minute // limit for recovery, including the two minutes that servers wait after losing many nodes
 )
 
-// TestNemesis crashes, disconnects and restarts servers and clients at random. It also stalls and fills disks, kills
-// and hangs engines, pauses and slows machines, jumps clocks, changes addresses, boots snapshots of machines and lets a
-// node lie. Meanwhile, a writer submits, changes and stops jobs, and instances fail. Afterwards, there must be one
-// leader, no acknowledged write may be lost, all servers must have the same state and the right time, and exactly the
-// expected instances must be running. No copy may ever have run an instance or held a seat. A service that is left on
-// one node must be reported, with advice that works. The faults that outlast the storm must be announced, and in the
-// end, all alarms must be closed.
-func TestNemesis(t *testing.T) {
-	tier.Search(t, tier.Seeds{Short: 1, CI: 3, Long: 500}, func(t *testing.T, seed uint64) {
-		memnet.Bubble(t, func(t *testing.T) { history(t, seed) })
-	})
-}
-
 func history(t *testing.T, seed uint64) {
 	var c *Cluster
 	if seed%3 == 0 {
@@ -50,6 +36,21 @@ func history(t *testing.T, seed uint64) {
 	} else {
 		c = New(t, 3, 4)
 	}
+	withNemesis(c, seed, func(n *nemesis, copies *copies) {
+		n.writer.start()
+		for end := time.Now().Add(storm); time.Now().Before(end); {
+			n.strike()
+			if what := copies.strike(); what != "" {
+				n.did = append(n.did, time.Now().Format("04:05.000 ")+what)
+			}
+			time.Sleep(time.Duration(n.r.IntN(6000)) * time.Millisecond)
+		}
+	})
+}
+
+// withNemesis lets a nemesis harm a cluster of four nodes. Then it repairs them, and checks that they recover.
+func withNemesis(c *Cluster, seed uint64, harm func(*nemesis, *copies)) {
+	t := c.t
 	c.NodesReady(4, time.Minute)
 	pager := &pager{chat: c.onCall()}
 	copies := newCopies(c, seed)
@@ -62,14 +63,7 @@ func history(t *testing.T, seed uint64) {
 	if seed%2 == 0 {
 		n.liar.Driver = "fake"
 	}
-	w.start()
-	for end := time.Now().Add(storm); time.Now().Before(end); {
-		n.strike()
-		if what := copies.strike(); what != "" {
-			n.did = append(n.did, time.Now().Format("04:05.000 ")+what)
-		}
-		time.Sleep(time.Duration(n.r.IntN(6000)) * time.Millisecond)
-	}
+	harm(n, copies)
 	n.healQuorum()
 	w.stop()
 	t.Logf("%d writes acknowledged, %d unknown. Faults:\n%s", w.acknowledged, w.doubtful,
@@ -365,7 +359,7 @@ type expectedJob struct {
 }
 
 func newWriter(c *Cluster, seed uint64) *writer {
-	return &writer{c: c, r: rand.New(rand.NewPCG(seed, 2)), jobs: map[string]*expectedJob{}}
+	return &writer{c: c, r: rand.New(rand.NewPCG(seed, 2)), jobs: map[string]*expectedJob{}, stop: func() {}}
 }
 
 func (w *writer) start() {

@@ -23,15 +23,6 @@ const (
 	agentPause   = 30 * time.Second // likewise, if the kernel runs and the agent is no server
 )
 
-// TestSlowMachines pauses and slows machines at random, within the documented limits, while new versions roll out. No
-// healthy instance may be replaced, and no deployment may fail. With even seeds, the leader may not change either.
-// Nothing breaks, so no alarm may stay open.
-func TestSlowMachines(t *testing.T) {
-	tier.Search(t, tier.Seeds{Short: 2, CI: 3, Long: 200}, func(t *testing.T, seed uint64) {
-		memnet.Bubble(t, func(t *testing.T) { slowHistory(t, seed) })
-	})
-}
-
 func slowHistory(t *testing.T, seed uint64) {
 	var c *Cluster
 	switch seed % 3 {
@@ -42,18 +33,25 @@ func slowHistory(t *testing.T, seed uint64) {
 	default:
 		c = New(t, 3, 3)
 	}
+	withSlowdowns(c, seed, []time.Duration{leaderPause, machinePause}[seed%2], storm, (*nemesis).slowDown)
+}
+
+// withSlowdowns rolls out versions on three nodes for at least the span, and keeps calling slowDown meanwhile. That may
+// pause a server for up to serverPause.
+func withSlowdowns(c *Cluster, seed uint64, serverPause, span time.Duration,
+	slowDown func(n *nemesis, serverPause time.Duration) (what string)) {
+	t := c.t
 	c.NodesReady(3, time.Minute)
 	pager := &pager{chat: c.onCall()}
 	c.Submit(fakeTask("web", "count = 6", `scheduler = "spread"`))
 	c.healthy("web", 6, time.Minute)
 	before, elections := c.Runs("web", 6, 0), c.logged("this server is the leader")
 	n := &nemesis{Cluster: c, r: rand.New(rand.NewPCG(seed, 1))}
-	serverPause := []time.Duration{leaderPause, machinePause}[seed%2]
-	for version, end := uint64(1), time.Now().Add(storm); time.Now().Before(end); version++ {
+	for version, end := uint64(1), time.Now().Add(span); time.Now().Before(end); version++ {
 		c.Submit(fakeTask("shop", "count = 3", fmt.Sprintf(`env = { VERSION = "%d" }`, version),
 			"update {\nhealthy_deadline = \"80s\"\nprogress_deadline = \"80s\"\n}")) // one slow start and a pause
 		c.Eventually("the deployment ends", 20*time.Minute, func(context.Context) error {
-			t.Log(time.Now().Format("04:05.000"), n.slowDown(serverPause))
+			t.Log(time.Now().Format("04:05.000"), slowDown(n, serverPause))
 			time.Sleep(2*time.Second + n.upTo(5*time.Second))
 			return c.deployed("shop", version)
 		})

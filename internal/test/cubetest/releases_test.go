@@ -12,27 +12,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/internal/test/memnet"
-	"cube/internal/test/tier"
 )
-
-// TestCarelessReleases searches for ways to run other code than a version names. Tags move, some of them to broken
-// images, while an operator deploys, scales, restarts and reverts, and machines and the registry fail. It checks that:
-//
-//   - no container gets the app's code before a release step with that code has succeeded;
-//   - all containers of a version that name one tag run one image;
-//   - only running the file brings in new code, and a revert brings back exactly the code of its target;
-//   - a revert takes the other jobs of the file along, or names them;
-//   - the database only gets a new image with -pull;
-//   - a job that has served nobody for a minute is not shown as healthy;
-//   - what stays broken is announced, and what is repaired is closed;
-//   - in the end, a good image can be deployed, and then it is all that runs.
-//
-// See TestCarelessOperator for the seeds.
-func TestCarelessReleases(t *testing.T) {
-	tier.Search(t, tier.Seeds{Short: 1, CI: 4, Long: 200}, func(t *testing.T, seed uint64) {
-		withReleaser(t, seed, (*releaser).history)
-	})
-}
 
 // releaser is an operator who ships the job shop.
 type releaser struct {
@@ -118,18 +98,25 @@ func withReleaser(t *testing.T, seed uint64, work func(*releaser)) {
 }
 
 func (o *releaser) history() {
+	var deck []action
+	for _, a := range o.actions() {
+		deck = append(deck, slices.Repeat([]action{a}, a.weight)...)
+	}
+	o.amongVisitors(func() {
+		for range operatorSteps {
+			o.step(pick(o.r, deck...).do, nil)
+		}
+	})
+}
+
+// amongVisitors deploys the shop and does the work while visitors arrive. Then it checks the alarms, and ships a fix.
+func (o *releaser) amongVisitors(work func()) {
 	if s := o.run("-pull"); s.code != 0 {
 		o.t.Fatal(s.out, s.err)
 	}
 	o.visitors = &visitors{releaser: o, edge: o.makeEdge(o.Clients[0])}
 	defer o.visitors.arrive()()
-	var deck []action
-	for _, a := range o.actions() {
-		deck = append(deck, slices.Repeat([]action{a}, a.weight)...)
-	}
-	for range operatorSteps {
-		o.step(pick(o.r, deck...).do, nil)
-	}
+	work()
 	o.checkAnnounced(o.brokenJobs)
 	o.step(o.shipFix, nil)
 	o.checkClosed()

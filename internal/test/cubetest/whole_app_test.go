@@ -17,32 +17,7 @@ import (
 	"cube/client/driver"
 	"cube/internal/lib/signal"
 	"cube/internal/test/memnet"
-	"cube/internal/test/tier"
 )
-
-// TestCarelessDeployments searches for deployments that make a whole app worse. The app is a Compose project on one
-// machine, one that spreads, or a task file, and each run changes several things at once. Visitors keep coming, and
-// each request needs the database and the cache. It checks that:
-//
-//   - each run ends, and only fails if its migration does; if it is refused, Cube's advice gets it through;
-//   - requests only fail if the run or revert has announced downtime, and the plan has said the same;
-//   - an ordinary rolling update announces none;
-//   - the name of a task that is running resolves, even during announced downtime;
-//   - no container gets a volume that no run has announced;
-//   - tasks keep their counts until the release step has succeeded, and scaling, reverts and replacements still work;
-//   - replicas without a volume go to different machines.
-func TestCarelessDeployments(t *testing.T) {
-	tier.Search(t, tier.Seeds{Short: 2, CI: 8, Long: 500}, func(t *testing.T, seed uint64) {
-		withDeployer(t, seed, func(o *deployer) {
-			o.deploy(randomApp(o.r))
-			for range deploymentsPerSeed {
-				o.deploy(o.app.changed(o.r))
-			}
-		})
-	})
-}
-
-const deploymentsPerSeed = 4
 
 func TestSecondInstanceWaitsForTheReleaseStep(t *testing.T) {
 	withDeployer(t, 1, func(o *deployer) {

@@ -1,3 +1,5 @@
+//go:build long
+
 package tier
 
 import (
@@ -11,27 +13,23 @@ import (
 )
 
 var (
-	seedCount = flag.Uint64("seeds", 0, "the number of seeds that each search tries; the default depends on the tier")
-	firstSeed = flag.Uint64("seed", 0, `the first seed of each search; the default is 1, or random with the tag "long"`)
+	seedCount = flag.Uint64("seeds", 0, "the number of seeds that each search tries; each has its own default")
+	firstSeed = flag.Uint64("seed", 0, "the first seed of each search; the default is random")
 )
 
-// Seeds is the number of seeds that a search tries in each tier.
-type Seeds struct{ Short, CI, Long uint64 }
-
-// Search calls try in a subtest for each seed. The seeds count up from 1, so that a change only fails because of what
-// it changes. With the tag "long", they are new in each run. A subtest that fails logs the command that repeats it.
+// Search calls try in a subtest for each of count seeds, which are new in each run. A subtest that fails logs the
+// command that repeats it.
 //
-// Call Search in the test function itself. That is where 'make test-slow' and 'make test-long' look for it.
-func Search(t *testing.T, seeds Seeds, try func(t *testing.T, seed uint64)) {
-	count := Size(seeds.CI, seeds.Long)
-	if testing.Short() {
-		count = seeds.Short
-	}
+// A search may fail because of any earlier change, so it only exists with the tag "long". Save what it finds as a story
+// without that tag.
+//
+// Call Search in the test function itself. That is where 'make test-long' looks for it.
+func Search(t *testing.T, count uint64, try func(t *testing.T, seed uint64)) {
 	count = cmp.Or(*seedCount, count)
 	if count == 0 {
-		t.Fatal("a search needs at least one seed in each tier")
+		t.Fatal("a search needs at least one seed")
 	}
-	first := cmp.Or(*firstSeed, Size(1, 1+rand.Uint64N(1e9)))
+	first := cmp.Or(*firstSeed, 1+rand.Uint64N(1e9))
 	command := commandFor(t)
 	for seed := first; seed < first+count; seed++ {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {

@@ -2,7 +2,7 @@
 //
 //   - 'make test' passes -short, and reuses the results in Go's test cache;
 //   - .ci/run also runs what -short leaves out;
-//   - 'make test-long' builds with the tag "long".
+//   - 'make test-long' builds with the tag "long", which also brings in Search.
 package tier
 
 import "testing"
