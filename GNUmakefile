@@ -77,6 +77,7 @@ tools:
 		qemu-img:qemu-utils syslinux:syslinux mcopy:mtools cpio:cpio depmod:kmod pgrep:procps busybox:busybox-static \
 		mkfs.ext4:e2fsprogs $(TOOLS)
 	@.ci/example-images
+	@.ci/postgres-images 18
 	@.ci/guest-disk
 
 integration:
