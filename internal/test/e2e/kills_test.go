@@ -17,7 +17,17 @@ task "web" {
 }
 `
 
+const hungryTask = `
+task "hog" {
+  image = "cube/hello:1"
+  args  = ["-listen", "none", "-memory", "64", "-lines", "1"]
+  resources { memory = 16 }
+  restart { delay = "20s" } # The status only shows the reason during this delay.
+}
+`
+
 // TestKillsAreReported runs a second process out of memory, and then lets the main process outlast its kill_timeout.
+// In another task, the main process runs out of memory.
 func TestKillsAreReported(t *testing.T) {
 	if onOwnMachine(t) {
 		return
@@ -37,4 +47,11 @@ func TestKillsAreReported(t *testing.T) {
 	if out := f.does("alloc", "status", id); strings.Contains(out, "out of memory") {
 		t.Errorf("the second kill is blamed on memory:\n%s", out)
 	}
+
+	f.does("task", "run", "-detach", write(t, "hog.hcl", hungryTask))
+	hog := f.agree("hog", 1, generous)[0]
+	f.comesToSay(generous, "out 1", "task", "logs", "hog") // It now handles the signal.
+	docker(t, "kill", "--signal", "USR1", hog.ID)
+	f.comesToSay(generous, "hog[0]: out of memory (limit 16 MiB); restart 1 in 20s", "task", "status", "hog")
+	f.comesToSay(generous, "exit code 137 (SIGKILL), out of memory", "alloc", "status", hog.Alloc)
 }
