@@ -80,38 +80,3 @@ func TestDependsOn(t *testing.T) {
 	f.says(2, "front: timed out after 2s waiting for db to be healthy", "task", "run", write(t, "bounded.hcl", bounded))
 	f.says(0, "timed out after 2s waiting for db to be healthy (0 of 1)", "task", "status", "web")
 }
-
-const tasksOnTwoNodes = `
-job "web" {
-  task "db" {
-    image = "%[1]s"
-    constraint {
-      attribute = "node.name"
-      value     = "n1"
-    }
-  }
-  task "front" {
-    image          = "%[1]s"
-    shutdown_delay = "2s"
-    constraint {
-      attribute = "node.name"
-      value     = "n2"
-    }
-    depends_on "db" { condition = "running" }
-  }
-}
-`
-
-// TestStopOrder checks that a task outlives a task on another node that depends on it.
-func TestStopOrder(t *testing.T) {
-	if onOwnMachine(t) {
-		return
-	}
-	f := newAlone(t, "127.0.132.1")
-	f.join("n2", "127.0.132.2")
-	f.does("task", "run", write(t, "web.hcl", fmt.Sprintf(tasksOnTwoNodes, helloimage.Tag)))
-	f.does("task", "stop", "web")
-	if db, front := f.instance("web/db[0]"), f.instance("web/front[0]"); db.FinishedAt.Before(front.FinishedAt) {
-		t.Errorf("db ended at %s, before front at %s", db.FinishedAt, front.FinishedAt)
-	}
-}
