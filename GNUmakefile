@@ -57,7 +57,7 @@ test-long: ## search for faults; needs root, an idle machine, 15 GB of disk spac
 
 .PHONY: test-kernel
 test-kernel: ## test the tunnel and the firewall rules on Debian's kernel, in an emulated machine; needs root, installs packages
-	@.ci/install qemu-system-x86_64:qemu-system-x86 cpio:cpio depmod:kmod
+	@.ci/install qemu-system-x86_64:qemu-system-x86 cpio:cpio depmod:kmod debootstrap:debootstrap
 	.ci/kernel-machine
 
 # The tests of these packages compute in one goroutine. Under the race detector, they take minutes and can't find a race.
