@@ -13,24 +13,17 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v5
-      - uses: actions/setup-go@v6
-        with:
-          go-version: "1.27"
-          cache: false # .ci/run has caches of its own
-      - uses: actions/setup-node@v5
-        with:
-          node-version: 26
-      # Ubuntu's chromium package only installs a snap, so use the runner's Chrome.
-      - run: sudo env "PATH=$PATH" CI=true "CHROMIUM=$(command -v google-chrome)" .ci/run
+      - uses: actions/checkout@v7
+      - uses: ./.github/actions/setup
+      - run: sudo --preserve-env=CI,CHROMIUM env "PATH=$PATH" .ci/run
 
   # This job is not part of .ci/run, because it needs the Internet.
   govulncheck:
     runs-on: ubuntu-latest
     timeout-minutes: 15
     steps:
-      - uses: actions/checkout@v5
-      - uses: actions/setup-go@v6
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
         with:
           go-version: "1.27"
           check-latest: true
