@@ -195,6 +195,7 @@ func TestRehearsalNeedsRoom(t *testing.T) {
 }
 
 func TestFaultsOnlyInterruptARehearsal(t *testing.T) {
+	tier.Slow(t)
 	withRehearsals(t, 3, func(r *rehearsing) {
 		r.schedule(`"2m"`)
 		r.programs.replaying.Store(true)

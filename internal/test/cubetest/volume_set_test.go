@@ -169,6 +169,7 @@ func TestVolumeThatNeverHadFilesBlocksNoRecovery(t *testing.T) {
 }
 
 func TestDisasters(t *testing.T) {
+	tier.Slow(t)
 	for name, story := range map[string]struct {
 		variety
 		step func(*operator, *app)
