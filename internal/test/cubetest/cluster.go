@@ -69,7 +69,8 @@ type Agent struct {
 // does not wait for a leader.
 func New(t *testing.T, servers, clients int) *Cluster {
 	t.Helper()
-	c, dir := newCluster(t), t.TempDir()
+	c := newCluster(t)
+	dir := c.newDir()
 	for i := 1; i <= servers; i++ {
 		a := c.agent(dir, fmt.Sprintf("s%d", i), fmt.Sprintf("10.0.0.%d", i))
 		c.enableServer(a, servers)
@@ -87,7 +88,8 @@ func New(t *testing.T, servers, clients int) *Cluster {
 // NewBoth is like New, but each server also runs a client.
 func NewBoth(t *testing.T, both, clients int) *Cluster {
 	t.Helper()
-	c, dir := newCluster(t), t.TempDir()
+	c := newCluster(t)
+	dir := c.newDir()
 	for i := 1; i <= both+clients; i++ {
 		a := c.agent(dir, fmt.Sprintf("b%d", i), fmt.Sprintf("10.0.0.%d", i))
 		if i <= both {
@@ -104,7 +106,7 @@ func NewBoth(t *testing.T, both, clients int) *Cluster {
 // AddRemoteClient starts a client on a machine of its own. It waits to be accepted.
 func (c *Cluster) AddRemoteClient() *Agent {
 	i := len(c.Clients) + 1
-	a := c.agent(c.t.TempDir(), fmt.Sprintf("n%d", i), fmt.Sprintf("10.0.1.%d", i))
+	a := c.agent(c.newDir(), fmt.Sprintf("n%d", i), fmt.Sprintf("10.0.1.%d", i))
 	a.enableClient()
 	a.cfg.Network = host{Host: c.Net.Host(a.IP), remote: true}
 	c.Clients = append(c.Clients, a)
@@ -113,7 +115,7 @@ func (c *Cluster) AddRemoteClient() *Agent {
 }
 
 func newCluster(t *testing.T) *Cluster {
-	dir := t.TempDir()
+	dir := newDataDir(t)
 	key := filepath.Join(dir, "bootstrap-key")
 	if err := os.WriteFile(key, []byte("a bootstrap key for tests"), 0o600); err != nil {
 		t.Fatal(err)

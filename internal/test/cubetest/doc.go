@@ -3,7 +3,7 @@
 // fraction of a second.
 //
 // Only the network (memnet), containers (driver/fake) and clock are simulated. The Raft log and client state files are
-// stored on disk. See internal/test/e2e for tests that use separate processes, Docker and kill -9.
+// real files. See internal/test/e2e for tests that use separate processes, Docker and kill -9.
 //
 // New starts a cluster that a test uses like a user, through the API. The tests of a server's subsystems start with
 // Empty instead. They add Servers, whose subsystems they call directly, and FakeNodes, which only do what a test says.

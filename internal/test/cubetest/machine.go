@@ -86,7 +86,7 @@ func (c *Copy) Admitted() bool { return c.admitted.Load() }
 // Servers or Clients.
 func (c *Cluster) Snapshot(of *Agent, ip string) *Copy {
 	c.t.Helper()
-	clone := &Copy{Agent: c.agent(c.t.TempDir(), of.Name, ip)}
+	clone := &Copy{Agent: c.agent(c.newDir(), of.Name, ip)}
 	if of.cfg.Server.Enabled {
 		c.enableServer(clone.Agent, of.cfg.Server.BootstrapExpect)
 		clone.cfg.Server.AfterApply = nil // The checker follows the original under this name.
