@@ -3,6 +3,7 @@ package cubetest
 import (
 	"os"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -16,6 +17,8 @@ const sharedMemory = "/dev/shm"
 func newDataDir(t *testing.T) string {
 	// The first call registers the removal of the test's other directories. That must come after the agents stop.
 	t.TempDir()
+	// A server doesn't wait for a call to its store when it stops. Virtual time only passes once that has returned.
+	defer t.Cleanup(func() { time.Sleep(time.Millisecond) })
 	if !canHoldData(sharedMemory) {
 		return t.TempDir()
 	}
