@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"io"
 	"maps"
 	"os"
 	"os/exec"
@@ -89,15 +88,12 @@ func bootFirstRelease(t *testing.T) *firstRelease {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pipe := func(in io.Reader, command ...string) {
-		cmd := exec.Command(command[0], command[1:]...)
-		cmd.Stdin = in
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%v: %v: %s", command, err, out)
-		}
+	unpack := exec.Command("tar", "-x", "--numeric-owner", "--xattrs", "-C", f.disk)
+	unpack.Stdin = bytes.NewReader(archive)
+	if out, err := unpack.CombinedOutput(); err != nil {
+		t.Fatalf("unpack the disk: %v: %s", err, out)
 	}
-	pipe(bytes.NewReader(archive), "tar", "-x", "--numeric-owner", "--xattrs", "-C", f.disk)
-	pipe(nil, "sh", "-c", `docker save cube/postgres:1 | docker -H "$0" load`, "unix://"+m.path("/run/docker.sock"))
+	m.loadImage(t, "cube/postgres:1", "cube/postgres:1")
 	m.sh(t, "mount --bind %s /mnt; cd %s; %s", f.disk, t.TempDir(), importBusybox)
 	return f
 }
