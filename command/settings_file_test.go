@@ -5,11 +5,13 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 
 	"cube/api"
 	"cube/internal/test/docstest"
+	"cube/internal/test/released"
 )
 
 // completeSettings takes a line break for each "; ".
@@ -134,11 +136,7 @@ func TestDocumentedSettings(t *testing.T) {
 		for _, block := range strings.Split(string(text), "```hcl settings\n")[1:] {
 			found++
 			source, _, _ := strings.Cut(block, "```")
-			next, err := parseSettings(source, page, func(string) (string, error) { return "c2VjcmV0", nil },
-				func(name string) string { return map[bool]string{true: "/home", false: "https://h"}[name == "PWD"] })
-			if err == nil {
-				err = next.Complete(current)
-			}
+			next, err := applyExample(page, source, current)
 			if err != nil {
 				t.Fatalf("%s: %v in\n%s", page, err, source)
 			}
@@ -152,4 +150,25 @@ func TestDocumentedSettings(t *testing.T) {
 	if found < 10 {
 		t.Errorf("found only %d examples", found)
 	}
+}
+
+func applyExample(page, source string, current *api.Settings) (*api.Settings, error) {
+	next, err := parseSettings(source, page, func(string) (string, error) { return "c2VjcmV0", nil },
+		func(name string) string { return map[bool]string{true: "/home", false: "https://h"}[name == "PWD"] })
+	if err != nil {
+		return nil, err
+	}
+	return next, next.Complete(current)
+}
+
+func TestReleasedSettings(t *testing.T) {
+	current := &api.Settings{} // An example may leave out a credential that an earlier one has set.
+	released.CheckExamples(t, "settings.txtar", func(name, text string) error {
+		next, err := applyExample(name, text, current)
+		if err == nil {
+			current = next
+		}
+		return err
+	})
+	released.CheckNames(t, "settings_keys.txt", released.HCLKeys(reflect.TypeFor[api.Settings]()))
 }

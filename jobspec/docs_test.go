@@ -11,6 +11,7 @@ import (
 
 	"cube/api"
 	"cube/internal/test/docstest"
+	"cube/internal/test/released"
 )
 
 const reference = "../website/docs/reference/task-file.md"
@@ -32,16 +33,8 @@ func TestDocumentedExamples(t *testing.T) {
 		for _, e := range regexp.MustCompile("(?s)\n```hcl *\n(.*?)```\n").FindAllSubmatchIndex(text, -1) {
 			found[page]++
 			src := text[e[2]:e[3]]
-			vars := map[string]string{}
-			if names, ok := strings.CutPrefix(strings.SplitN(string(src), "\n", 2)[0], "# needs: "); ok {
-				for name := range strings.SplitSeq(names, ", ") {
-					vars[name] = "x"
-				}
-			}
 			place := fmt.Sprintf("%s, the example at line %d", page, 1+strings.Count(string(text[:e[2]]), "\n"))
-			sub := api.Submission{Source: string(src), FileName: place, Variables: vars}
-			sub.Files, _ = ReadFiles(sub, func(string) (string, error) { return "TAG=1", nil })
-			if _, err := ParseSubmission(sub); err != nil {
+			if err := parseExample(place, string(src)); err != nil {
 				t.Error(err)
 			}
 			if formatted, err := Format(src, place); err != nil || string(formatted) != string(src) {
@@ -52,6 +45,41 @@ func TestDocumentedExamples(t *testing.T) {
 	if found[reference] < 15 {
 		t.Errorf("only %d examples were found in %s", found[reference], reference)
 	}
+}
+
+func parseExample(place, src string) error {
+	vars := map[string]string{}
+	if names, ok := strings.CutPrefix(strings.SplitN(src, "\n", 2)[0], "# needs: "); ok {
+		for name := range strings.SplitSeq(names, ", ") {
+			vars[name] = "x"
+		}
+	}
+	sub := api.Submission{Source: src, FileName: place, Variables: vars}
+	sub.Files, _ = ReadFiles(sub, func(string) (string, error) { return "TAG=1", nil })
+	_, err := ParseSubmission(sub)
+	return err
+}
+
+func TestReleasedTaskFiles(t *testing.T) {
+	released.CheckExamples(t, "task_files.txtar", parseExample)
+
+	var names []string
+	for key, blocks := range collectKeys() {
+		for _, b := range blocks {
+			names = append(names, b.kind+"."+key)
+		}
+	}
+	for _, driver := range api.Drivers() {
+		names = append(names, "driver "+driver)
+		options, _ := api.DriverOptions(driver)
+		for _, o := range options {
+			names = append(names, "driver "+driver+" "+o.Name)
+		}
+	}
+	for f := range new(parser).bindFunctions() {
+		names = append(names, f+"()")
+	}
+	released.CheckNames(t, "task_keys.txt", slices.Concat(names, api.Algorithms(), api.Operators()))
 }
 
 // TestReferenceIsComplete checks that the reference documents every key and name in the language.

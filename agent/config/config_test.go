@@ -11,6 +11,7 @@ import (
 	"cube/api"
 	"cube/client/device"
 	"cube/internal/test/docstest"
+	"cube/internal/test/released"
 )
 
 // card is a fake network with a single address.
@@ -222,18 +223,27 @@ func TestDocumentedConfiguration(t *testing.T) {
 	}
 	for _, b := range blocks {
 		src, _, _ := strings.Cut(b, "```")
-		path := filepath.Join(t.TempDir(), "agent.hcl")
-		if err := os.WriteFile(path, []byte(src), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		cfg := Config{Network: card{own: "10.0.0.4"}}
-		if err := cfg.LoadConfig(path); err != nil {
-			t.Errorf("%v in\n%s", err, src)
-		}
-		if err := cfg.Complete(); err != nil {
+		if err := loadExample(t, src); err != nil {
 			t.Errorf("%v in\n%s", err, src)
 		}
 	}
+}
+
+func loadExample(t *testing.T, src string) error {
+	path := filepath.Join(t.TempDir(), "agent.hcl")
+	if err := os.WriteFile(path, []byte(src), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cfg := Config{Network: card{own: "10.0.0.4"}}
+	if err := cfg.LoadConfig(path); err != nil {
+		return err
+	}
+	return cfg.Complete()
+}
+
+func TestReleasedConfiguration(t *testing.T) {
+	released.CheckExamples(t, "agent_files.txtar", func(_, text string) error { return loadExample(t, text) })
+	released.CheckNames(t, "agent_keys.txt", released.HCLKeys(reflect.TypeFor[configFile]()))
 }
 
 func TestReservedIsMergedByKey(t *testing.T) {
