@@ -26,12 +26,8 @@ func (b build) writePackages(ctx context.Context, p platform, binary string, not
 		return err
 	}
 	for _, format := range formats {
-		version := b.version
-		if format == "apk" { // apk only accepts a fixed set of suffixes.
-			version = strings.Replace(version, "-dev", "-pre", 1)
-		}
-		env := append([]string{"ARCH=" + p.arch, "VERSION=" + version, "BINARY=" + binary, "NOTICES=" + noticesPath,
-			fmt.Sprint("SOURCE_DATE_EPOCH=", b.date.Unix())}, b.env...)
+		env := append([]string{"ARCH=" + p.arch, "VERSION=" + b.packageVersion(format), "BINARY=" + binary,
+			"NOTICES=" + noticesPath, fmt.Sprint("SOURCE_DATE_EPOCH=", b.date.Unix())}, b.env...)
 		packageDir := filepath.Join(b.source, "internal", "tools", "release", "package")
 		_, err := execute(ctx, packageDir, env, b.nfpm, "package",
 			"--packager", format, "--target", filepath.Join(b.out, b.fileName("cube", p, format)))
@@ -40,4 +36,14 @@ func (b build) writePackages(ctx context.Context, p platform, binary string, not
 		}
 	}
 	return nil
+}
+
+// packageVersion adds the commit's date to the version of a development build. All of these have the same number, and
+// a package manager must see a later one as an upgrade.
+func (r release) packageVersion(format string) string {
+	suffix := "-dev."
+	if format == "apk" { // apk only accepts a fixed set of suffixes.
+		suffix = "-pre"
+	}
+	return strings.Replace(r.version, "-dev", suffix+r.date.Format("20060102150405"), 1)
 }
