@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -277,7 +278,7 @@ func (in *installing) upgrade(newer string) {
 
 	in.m2.sh(in.t, "rm /etc/cube/z.hcl")
 	in.m2.breakAgent()
-	in.expect(1, upgrade+" -yes", "10.77.0.2: its agent has failed", "No further machine")
+	in.expect(1, upgrade+" -yes", "10.77.0.2: ", "The agent has not come back", "No further machine")
 	in.expect(0, versions, "m3=0.1.0")
 
 	in.m2.repairAgent()
@@ -292,37 +293,41 @@ func (in *installing) upgrade(newer string) {
 
 // visit sends visitors to each edge until leave is called. All of them must be served.
 func (in *installing) visit() (leave func()) {
-	ctx, cancel := context.WithTimeout(in.t.Context(), 20*time.Minute)
-	var visitors sync.WaitGroup
+	var requests []func() error
 	for _, m := range []*rentedMachine{in.m1, in.m2, in.m3} {
-		client := &http.Client{Timeout: generous, Transport: &http.Transport{DisableKeepAlives: true,
-			DialContext: func(ctx context.Context, protocol, _ string) (net.Conn, error) {
-				return in.router.dial(ctx, protocol, m.ip+":80")
-			}}}
 		fetch := func() error {
-			response, err := client.Get("http://web.test")
-			if err != nil {
-				return err
-			}
-			defer response.Body.Close()
-			if response.StatusCode != http.StatusOK {
-				return fmt.Errorf("status %s", response.Status)
-			}
-			return nil
+			_, err := m.request(http.MethodGet, "http://web.test")
+			return err
 		}
 		waittest.Eventually(in.t, m.name+" serves visitors", generous, fetch)
-		visitors.Go(func() {
-			for signal.Pause(ctx, 50*time.Millisecond) {
-				if err := fetch(); err != nil {
-					in.t.Errorf("a visitor of %s at %s: %v", m.name, time.Now().Format(time.TimeOnly), err)
+		requests = append(requests, fetch)
+	}
+	stop := keepRequesting(in.t, requests...)
+	return func() {
+		for _, err := range stop() {
+			in.t.Error(err)
+		}
+	}
+}
+
+// keepRequesting repeats each request in a goroutine of its own, until stop is called. That returns the failures.
+func keepRequesting(t *testing.T, requests ...func() error) (stop func() []error) {
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Minute)
+	var running sync.WaitGroup
+	failures := make([][]error, len(requests))
+	for i, request := range requests {
+		running.Go(func() {
+			for signal.Pause(ctx, 100*time.Millisecond) {
+				if err := request(); err != nil {
+					failures[i] = append(failures[i], fmt.Errorf("at %s: %w", time.Now().Format(time.TimeOnly), err))
 				}
 			}
 		})
 	}
-	leave = func() {
+	t.Cleanup(running.Wait)
+	return func() []error {
 		cancel()
-		visitors.Wait()
+		running.Wait()
+		return slices.Concat(failures...)
 	}
-	in.t.Cleanup(leave)
-	return leave
 }

@@ -3,8 +3,12 @@
 package e2e
 
 import (
+	"context"
 	"crypto/rand"
 	"fmt"
+	"io"
+	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,6 +16,9 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
 
 	"cube/internal/test/waittest"
 )
@@ -19,13 +26,15 @@ import (
 const bareImage = "cube/package-machine:bookworm-bare" // built by '.ci/package-machine bare'
 
 // rentedMachine is a machine as a provider hands it over: Debian with systemd and sshd, and nothing else. It is a
-// container, and keeps its disk when it is switched off.
+// container. Its data directory, with the volumes, is on a disk of its own, which loses what hasn't been synced when
+// the machine is switched off.
 type rentedMachine struct {
 	*machine
 	t         *testing.T
 	router    *machine
 	container string
 	number    int
+	diskDir   string // has the file "disk" and its mount point "data"
 }
 
 // onHost runs a program on the test's own machine.
@@ -59,8 +68,9 @@ func newLaptop(t *testing.T, router *machine, packages string) *reader {
 	return p
 }
 
-// rentMachine boots a machine that accepts the laptop's key for root, and for ada, whose password is "secret".
-func rentMachine(t *testing.T, router *machine, laptop *reader, number int) *rentedMachine {
+// rentMachine boots a machine that accepts the laptop's key for root, and for ada, whose password is "secret". mounts
+// are directories of the test, as DIRECTORY:DESTINATION.
+func rentMachine(t *testing.T, router *machine, laptop *reader, number int, mounts ...string) *rentedMachine {
 	// The container isn't privileged, so systemd can't touch the host's devices, and only sees its own cgroups.
 	const boot = `mount -o remount,rw /sys/fs/cgroup
 		for d in /sys/fs/cgroup/*/; do mount -o remount,bind,rw $d; done
@@ -69,13 +79,20 @@ func rentMachine(t *testing.T, router *machine, laptop *reader, number int) *ren
 		until ip route | grep -q default; do sleep 0.1; done
 		mount --make-rshared / && exec /lib/systemd/systemd`
 	m := &rentedMachine{t: t, router: router, number: number, container: "cube-e2e-" + strings.ToLower(rand.Text())}
-	onHost(t, "docker", "create", "--name", m.container, "--hostname", fmt.Sprint("m", number), "--network", "none",
+	m.diskDir = t.TempDir()
+	m.onDisk("mkdir data; truncate -s 20G disk; mkfs.ext4 -q disk; mount -o loop disk data; rmdir data/lost+found")
+	t.Cleanup(func() { m.onDisk("umount data") })
+	create := []string{"create", "--name", m.container, "--hostname", fmt.Sprint("m", number), "--network", "none",
 		"--env", "container=docker", "--cgroupns", "private", "--tmpfs", "/run:exec", "--device", "/dev/net/tun",
 		"--cap-add", "SYS_ADMIN", "--cap-add", "NET_ADMIN", "--cap-add", "SYS_PTRACE", "--cap-add", "DAC_READ_SEARCH",
 		"--security-opt", "apparmor=unconfined", "--security-opt", "seccomp=unconfined",
 		"--security-opt", "systempaths=unconfined", "--sysctl", "net.ipv6.conf.default.disable_ipv6=0",
-		"--volume", "/var/lib/docker", "--volume", "/var/lib/cube", // overlayfs can't be stacked
-		bareImage, "sh", "-c", boot)
+		"--volume", "/var/lib/docker", // overlayfs can't be stacked
+		"--volume", m.diskDir + "/data:/var/lib/cube"}
+	for _, mount := range mounts {
+		create = append(create, "--volume", mount)
+	}
+	onHost(t, "docker", append(create, bareImage, "sh", "-c", boot)...)
 	t.Cleanup(func() {
 		if t.Failed() {
 			log, _ := exec.Command("docker", "exec", m.container, "journalctl", "-n", "30", "-u", "cube").Output()
@@ -96,6 +113,8 @@ func rentMachine(t *testing.T, router *machine, laptop *reader, number int) *ren
 }
 
 func (m *rentedMachine) powerOn() {
+	// The disk is copied, because other mount namespaces may keep the file system alive that powerOff has ended.
+	m.onDisk("umount data; cp --sparse=always disk copy; mv copy disk; mount -o loop disk data")
 	onHost(m.t, "docker", "start", m.container)
 	pid, err := strconv.Atoi(onHost(m.t, "docker", "inspect", "--format", "{{.State.Pid}}", m.container))
 	if err != nil {
@@ -110,9 +129,45 @@ func (m *rentedMachine) powerOn() {
 	})
 }
 
-// powerOff ends all processes, without a word to their peers.
+// powerOff ends all processes, without a word to their peers or to the disk.
 func (m *rentedMachine) powerOff() {
 	m.router.sh(m.t, "ip link delete %s", m.name)
 	onHost(m.t, "docker", "kill", m.container)
 	onHost(m.t, "docker", "wait", m.container)
+	const shutDown, withoutFlush = 0x8004587d, 2 // EXT4_IOC_SHUTDOWN, EXT4_GOING_FLAGS_NOLOGFLUSH
+	data, err := os.Open(filepath.Join(m.diskDir, "data"))
+	if err == nil {
+		err = unix.IoctlSetPointerInt(int(data.Fd()), shutDown, withoutFlush)
+		data.Close()
+	}
+	if err != nil {
+		m.t.Fatal(err)
+	}
+}
+
+func (m *rentedMachine) onDisk(script string) {
+	onHost(m.t, "env", "--chdir", m.diskDir, "sh", "-ec", script)
+}
+
+// request sends a visitor's request to the machine's edge, on a new connection. It returns the body of a 200.
+func (m *rentedMachine) request(method, url string) (string, error) {
+	edge := fmt.Sprintf("10.77.0.%d:80", m.number)
+	client := http.Client{Timeout: time.Minute, Transport: &http.Transport{DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, protocol, _ string) (net.Conn, error) {
+			return m.router.dial(ctx, protocol, edge)
+		}}}
+	r, err := http.NewRequestWithContext(m.t.Context(), method, url, nil)
+	if err != nil {
+		return "", err
+	}
+	response, err := client.Do(r)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", edge, err)
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if err == nil && response.StatusCode != http.StatusOK {
+		err = fmt.Errorf("%s: %s %s: %s: %.200s", edge, method, url, response.Status, body)
+	}
+	return string(body), err
 }
