@@ -54,7 +54,8 @@ stop_listening() { rm -f "$dir/listening"; }
 unless_locked() {
 	"$@" >"$dir/log" 2>&1 && return
 	grep -qE 'Could not get lock|Unable to (acquire|lock)|locked by another' "$dir/log" && exit 75
-	cat "$dir/log" >&2
+	# If a script of Cube's package has failed, its own lines say why. dpkg's don't.
+	grep -E '^(cube: |Error )' "$dir/log" >&2 || cat "$dir/log" >&2
 	return 1
 }
 

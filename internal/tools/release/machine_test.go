@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"os"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -55,7 +54,7 @@ func newNetwork(t *testing.T) string {
 
 // boot starts a machine that has each release's files in /releases/VERSION. The container isn't privileged, so systemd
 // can't touch the host's devices, and it only sees its own part of the cgroup tree.
-func boot(t *testing.T, releases, network, name string, options ...string) *machine {
+func boot(t *testing.T, releases, network, name string) *machine {
 	t.Helper()
 	m := &machine{t: t, name: name}
 	run := []string{"run", "--detach", "--hostname", name, "--network", network, "--env", "container=docker",
@@ -66,7 +65,7 @@ func boot(t *testing.T, releases, network, name string, options ...string) *mach
 		for d in /sys/fs/cgroup/*/; do mount -o remount,bind,rw $d; done
 		cat /proc/sys/kernel/random/uuid >/run/boot_id && mount --bind /run/boot_id /proc/sys/kernel/random/boot_id &&
 		mount --make-rshared / && exec /lib/systemd/systemd`
-	m.id = docker(t, slices.Concat(run, options, []string{machineImage, "sh", "-c", start})...)
+	m.id = docker(t, append(run, machineImage, "sh", "-c", start)...)
 	cleanUpWithDocker(t, "rm", "--force", "--volumes", m.id)
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -93,6 +92,27 @@ func (m *machine) run(script string) string {
 		m.t.Fatalf("%s: %v", m.name, err)
 	}
 	return out
+}
+
+// fails runs a script that must fail, and returns its output.
+func (m *machine) fails(script string) string {
+	m.t.Helper()
+	out, err := m.try(script)
+	m.t.Logf("$ %s\n%s", script, out)
+	if err == nil {
+		m.t.Fatal("the script has succeeded")
+	}
+	return out
+}
+
+// reboot shuts the machine down in order, and starts it again.
+func (m *machine) reboot() {
+	m.t.Helper()
+	const powerOff = "SIGRTMIN+4"
+	docker(m.t, "kill", "--signal", powerOff, m.id)
+	docker(m.t, "wait", m.id)
+	docker(m.t, "start", m.id)
+	m.await("systemctl is-active multi-user.target", "^active")
 }
 
 // await repeats a script until it succeeds and prints a match for pattern. It returns the pattern's last group.

@@ -17,11 +17,15 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"cube/internal/test/hello/helloimage"
+	"cube/internal/test/released"
 	"cube/internal/test/waittest"
 )
 
 // rpm refuses to downgrade, so upgrading through these versions also checks their order.
 const oldest, middle, newest = "0.1.0-dev", "0.1.0-rc1", "0.1.0"
+
+// first stands for the first release, which has the same version number as oldest.
+const first = "first"
 
 // threeVoters matches the output of 'cube operator raft list-peers'.
 const threeVoters = `(?s)( true .*){3}`
@@ -36,6 +40,8 @@ func TestPackages(t *testing.T) {
 	s := suite{guide: readGuide(t), releases: buildReleases(t)}
 	t.Run("deb", func(t *testing.T) { s.lifecycle(t, "dpkg --install", "dpkg --remove") })
 	t.Run("rpm", func(t *testing.T) { s.lifecycle(t, "rpm --upgrade", "rpm --erase") })
+	t.Run("refusals of dpkg", func(t *testing.T) { s.refusals(t, dpkg) })
+	t.Run("refusals of rpm", func(t *testing.T) { s.refusals(t, rpm) })
 	t.Run("reboot", s.reboot)
 	t.Run("cluster", s.cluster)
 	t.Run("image", s.image)
@@ -50,19 +56,20 @@ func TestPackages(t *testing.T) {
 	}
 }
 
-// buildReleases builds three versions and the hello program.
+// buildReleases builds three versions, the packages of the first release, and the hello program.
 func buildReleases(t *testing.T) string {
 	dir := t.TempDir()
 	for _, version := range []string{oldest, middle, newest} {
 		buildRelease(t, dir, version)
 	}
+	buildFirstRelease(t, dir)
 	_, err := helloimage.Binary(t.Context(), dir)
 	check(t, err)
 	return dir
 }
 
-// buildRelease builds the working tree, including uncommitted changes, into dir/VERSION. For env, see build.
-func buildRelease(t *testing.T, dir, version string, env ...string) {
+// buildRelease builds the working tree, including uncommitted changes, into dir/VERSION.
+func buildRelease(t *testing.T, dir, version string) {
 	source, err := filepath.Abs("../../..")
 	check(t, err)
 	r, err := newRelease(version, "linux/"+runtime.GOARCH)
@@ -71,8 +78,21 @@ func buildRelease(t *testing.T, dir, version string, env ...string) {
 	r.date = time.Date(2026, 3, 1, 10, 0, 0, 0, time.UTC)
 	r.nfpm, err = installNFPM(t.Context(), dir)
 	check(t, err)
-	_, err = build{release: r, source: source, out: filepath.Join(dir, version), env: env}.run(t.Context())
+	_, err = build{release: r, source: source, out: filepath.Join(dir, version)}.run(t.Context())
 	check(t, err)
+}
+
+// buildFirstRelease builds that commit's deb and rpm, with its own scripts, into dir/first.
+func buildFirstRelease(t *testing.T, dir string) {
+	r, err := newRelease(oldest, "linux/"+runtime.GOARCH)
+	check(t, err)
+	r.commit = released.Commit
+	r.date = time.Date(2026, 1, 1, 10, 0, 0, 0, time.UTC)
+	r.nfpm = filepath.Join(dir, "nfpm")
+	b := build{release: r, source: released.Source(t), out: filepath.Join(dir, first)}
+	binary := filepath.Join(b.out, "cube")
+	check(t, b.compile(t.Context(), r.platforms[0], binary))
+	check(t, b.writePackages(t.Context(), r.platforms[0], binary, nil, "deb", "rpm"))
 }
 
 // withFiles returns a script that runs a block of the guide next to the files of a version.
@@ -125,12 +145,10 @@ func (s suite) lifecycle(t *testing.T, install, remove string) {
 	m.checkReload()
 
 	t.Log("An upgrade finds a mistake in the configuration")
-	m.run(`printf '\nlog_levle = "debug"\n' > /etc/cube/typo.hcl`)
-	out = m.run(s.withFiles(t, middle, install))
-	expect(t, out, `/etc/cube/typo\.hcl:2`)
+	m.run(addTypo)
+	expect(t, m.fails(s.withFiles(t, middle, install)), typoRefused)
 	expect(t, m.unit("MainPID"), "^"+agent+"$")
-	m.expectAgent(oldest)
-	m.run("rm /etc/cube/typo.hcl\n" + expect(t, out, `and then run: (.*)`))
+	m.run(removeTypo + "\n" + s.withFiles(t, middle, install))
 	m.expectAgent(middle)
 
 	t.Log("An upgrade succeeds")
@@ -184,10 +202,7 @@ func (s suite) reboot(t *testing.T) {
 		}
 		EOF`)
 	m.run("systemctl restart cube; test ! -s /stops")
-	const powerOff = "SIGRTMIN+4"
-	docker(t, "kill", "--signal", powerOff, m.id)
-	docker(t, "wait", m.id)
-	docker(t, "start", m.id)
+	m.reboot()
 	expect(t, m.run("cat /stops"), `^web\ndb$`)
 	m.await("pidof sleep", `^\d+ \d+$`)
 	t.Log(m.await("cube task timeline shop", `(?s).*stopped for a reboot.*`))

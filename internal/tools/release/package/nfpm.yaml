@@ -31,6 +31,7 @@ overrides:
       - {src: server-only.hcl, dst: /usr/share/cube/server-only.hcl, file_info: {mode: 0644}}
       - {src: "${NOTICES}", dst: /usr/share/cube/THIRD-PARTY-NOTICES.txt, expand: true, file_info: {mode: 0644}}
     scripts:
+      preinstall: preinstall.sh
       postinstall: postinstall.sh
       preremove: preremove.sh
       postremove: postremove.sh

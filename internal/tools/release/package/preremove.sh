@@ -1,8 +1,23 @@
 #!/bin/sh
 # dpkg and rpm run this script before they remove the package's files. It stops the agent, but not the tasks.
 
-# Any other argument means that this is an upgrade.
-case $1 in remove | 0) ;; *) exit 0 ;; esac
+case $1 in
+remove | 0) ;;
+1)
+	# rpm has installed another version. Only the first release has not been checked, and leaves the link alone.
+	[ /usr/bin/cube -ef /usr/bin/.cube-checked ] && exit 0
+	if systemctl show cube.service -p ActiveState -p UnitFileState 2>/dev/null | grep -qE '=(enabled|activ|reloading)' &&
+		! /usr/bin/cube agent -check -config /etc/cube; then
+		ln -f /usr/bin/.cube-checked /usr/bin/cube
+		echo "cube: The agent would not start with this package, so the previous binary is back in place." >&2
+		echo "cube: rpm now lists both versions. To repair that, install the previous one with: rpm --upgrade --force" >&2
+		exit 1
+	fi
+	rm -f /usr/bin/.cube-checked
+	exit 0
+	;;
+*) exit 0 ;;
+esac
 if [ ! -d /run/systemd/system ]; then
 	# The service may have been enabled while building a machine image. Don't leave its link behind.
 	systemctl disable cube.service 2>/dev/null
