@@ -224,6 +224,9 @@ func (m *Machine) describeStep(step Step, build Build) string {
 	case NewCluster:
 		return "start a new cluster"
 	case Upgrade:
+		if m.running.Version != "" && m.running.compare(build) == 0 { // dpkg was interrupted.
+			return "finish the upgrade to " + build.String()
+		}
 		return fmt.Sprintf("upgrade from %s to %s", cmp.Or(m.running.String(), m.installed.String(), "an unfinished installation"), build)
 	case JoinAsServer:
 		return "join as a server"

@@ -143,3 +143,12 @@ func TestPathTakesTheAddressThatWorks(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+// After a power cut in the middle of dpkg, a machine may run the new binary of a package that isn't installed.
+func TestPlanNamesAnUnfinishedUpgrade(t *testing.T) {
+	build := Build{Version: "0.2.0"}
+	m := &Machine{Steps: []Step{Upgrade}, running: build}
+	if _, text := m.Describe(build); text != "finish the upgrade to 0.2.0" {
+		t.Errorf("the plan says %q", text)
+	}
+}
