@@ -140,6 +140,8 @@ func TestRollingUpgrade(t *testing.T) {
 	if onOwnMachine(t) {
 		return
 	}
+	t.Run("servers first", func(t *testing.T) { upgradeUnderLoad(t, next, true) })
+	t.Run("client first", func(t *testing.T) { upgradeUnderLoad(t, next, false) })
 	t.Run("incompatible builds", func(t *testing.T) { mixBuilds(t, next, changedInPlace) })
 }
 
