@@ -102,7 +102,8 @@ func (s *Store) Find() ([]api.NodeVolume, error) {
 
 // makeReady finishes a restore that a crash has interrupted. It returns an error unless the volume is whole.
 func (s *Store) makeReady(v api.NodeVolume) error {
-	if !v.System && s.record(v.Name).ID == "" { // Using the volume would overwrite the record.
+	records, _ := s.records(v.Name)
+	if _, read := records[v.Name]; !read && !v.System { // Using the volume would overwrite the record.
 		return fmt.Errorf("volume %s is unavailable without its record", v.Name)
 	}
 	if err := s.finishReplacement(v.Name); err != nil {
