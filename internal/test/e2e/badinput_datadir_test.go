@@ -70,7 +70,7 @@ func TestBadDataDirectories(t *testing.T) {
 		{"a newer server", func(t *testing.T, dir string) {
 			edit(t, at(dir, "server", "marker.json"), `"Format":2`, `"Format":3`)
 		}, []string{"/server was written by a newer version of Cube (format 3, but this version supports up to 2)",
-			"upgrade Cube"}},
+			"Nothing was changed. Install Cube "}},
 		{"another server's", func(t *testing.T, dir string) {
 			if _, err := identity.Create(at(dir, "server"), api.RoleServer, ""); err != nil {
 				t.Fatal(err)
