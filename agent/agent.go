@@ -18,11 +18,11 @@ import (
 	"cube/agent/server"
 	"cube/api"
 	"cube/client"
-	"cube/client/device"
-	"cube/client/diskpressure"
-	"cube/client/edge"
-	"cube/client/tunnel"
-	"cube/client/volume"
+	"cube/client/core/device"
+	"cube/client/network/edge"
+	"cube/client/network/tunnel"
+	"cube/client/operations/diskpressure"
+	"cube/client/storage/volumestore"
 	"cube/fsm"
 	"cube/internal/lib/signal"
 	"cube/internal/lib/version"
@@ -64,8 +64,8 @@ type Agent struct {
 	reloadMu  sync.Mutex // held during a reload
 	reloader  *config.Reloader
 	devices   atomic.Pointer[device.Finder] // nil on server-only agents
-	hostPaths *volume.Guard                 // nil on server-only agents
-	volumes   *volume.Store                 // nil on server-only agents
+	hostPaths *volumestore.Guard            // nil on server-only agents
+	volumes   *volumestore.Store            // nil on server-only agents
 
 	membersChanged    signal.Broadcast
 	showedCodeChanged signal.Broadcast

@@ -9,12 +9,12 @@ import (
 	"cube/agent/httpserver"
 	"cube/api"
 	"cube/client"
-	"cube/client/device"
+	"cube/client/core/device"
 	"cube/client/driver"
 	"cube/client/driver/supervised"
-	"cube/client/edge"
-	"cube/client/tunnel"
-	"cube/client/volume"
+	"cube/client/network/edge"
+	"cube/client/network/tunnel"
+	"cube/client/storage/volumestore"
 	"cube/internal/lib/version"
 	"cube/internal/protocol/address"
 	"cube/internal/protocol/rpc"
@@ -40,18 +40,18 @@ func (a *Agent) newClient() error {
 	if err != nil {
 		return err
 	}
-	volumes, shared, err := volume.Static(a.cfg.Client.Volumes)
+	volumes, shared, err := volumestore.Static(a.cfg.Client.Volumes)
 	if err != nil {
 		return err
 	}
 	a.connector = &Connector{Dial: a.cfg.Network.Dial, rejectedBy: make(chan string),
 		givesUp: func(server string) bool { return a.client.LeavesSlowServer(server) },
 		Worker:  func() http.Handler { return httpserver.NodeHandler(a.client, a.metrics) }}
-	guard := volume.NewGuard(privatePaths(a.cfg.DataDir), volumes, filepath.Join(dir, "writable-volumes.json"))
+	guard := volumestore.NewGuard(privatePaths(a.cfg.DataDir), volumes, filepath.Join(dir, "writable-volumes.json"))
 	guard.SetShared(shared)
 	a.hostPaths = guard
 	a.devices.Store(&device.Finder{Root: "/", Static: static})
-	a.volumes = volume.New(filepath.Join(dir, "volumes"), volumes, guard)
+	a.volumes = volumestore.New(filepath.Join(dir, "volumes"), volumes, guard)
 	cfg := client.Config{
 		Name: a.cfg.Name, Datacenter: a.cfg.Datacenter, Address: a.cfg.Advertise, HTTPAddr: a.http.Addr().String(),
 		Version: version.Number, DataDir: dir, Meta: a.cfg.Client.Meta, Reserved: a.cfg.Client.Reserved,
@@ -60,7 +60,7 @@ func (a *Agent) newClient() error {
 			Volumes: a.volumes,
 			Shared:  func() ([]api.SharedDirectory, error) { return guard.FindShared(filepath.Join(dir, "mounts")) },
 		},
-		Installation: volume.InstallationID(filepath.Join(dir, "mounts")),
+		Installation: volumestore.InstallationID(filepath.Join(dir, "mounts")),
 		Access:       a.cfg.Client.Access, HostPaths: guard, Edge: supervisor, EdgeProcess: supervisor,
 		NewIdentity: a.cfg.Client.NewIdentity, Dev: a.cfg.Dev, NewDrivers: drivers, Logs: a.cfg.Client.Logs,
 		KeepImages: a.cfg.Client.KeepImages, Tuning: client.Tuning{ImageGC: a.cfg.Client.ImageGCInterval},

@@ -18,8 +18,8 @@ import (
 	"cube/agent/config"
 	"cube/api"
 	"cube/client"
-	"cube/client/edge"
-	"cube/client/tunnel"
+	"cube/client/network/edge"
+	"cube/client/network/tunnel"
 	"cube/internal/lib/heaptrim"
 )
 

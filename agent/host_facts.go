@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"cube/client/edge/vip"
+	"cube/client/network/edge/vip"
 	"cube/internal/lib/diskspace"
 	"cube/internal/model"
 )

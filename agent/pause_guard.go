@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/client/driver"
-	"cube/client/pause"
+	"cube/client/storage/pause"
 )
 
 // guardFlag makes the hidden supervise command guard a pause.

@@ -11,9 +11,9 @@ import (
 	"cube/agent/httpapi"
 	"cube/api"
 	"cube/api/rest"
-	"cube/client/device"
-	"cube/client/fingerprint"
-	"cube/client/volume"
+	"cube/client/core/device"
+	"cube/client/core/fingerprint"
+	"cube/client/storage/volumestore"
 )
 
 // reloadAuditTimeout is long enough for an election, but keeps a reload from hanging if the cluster has lost quorum or
@@ -85,7 +85,7 @@ func (a reloadTarget) ApplyLogLevel(c *config.Config) {
 func (a reloadTarget) ApplyNodeSettings(c *config.Config) {
 	// LoadConfig has already validated the devices and volumes.
 	devices, _ := device.Static(c.Client.Devices)
-	volumes, shared, _ := volume.Static(c.Client.Volumes)
+	volumes, shared, _ := volumestore.Static(c.Client.Volumes)
 	a.devices.Store(&device.Finder{Root: "/", Static: devices})
 	a.hostPaths.SetShared(shared)
 	a.volumes.SetStatic(volumes)

@@ -10,7 +10,7 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
-	"cube/client/tunnel"
+	"cube/client/network/tunnel"
 )
 
 func tunnelDir(dataDir string) string { return filepath.Join(dataDir, "client", "tunnel") }

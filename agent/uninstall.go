@@ -21,10 +21,10 @@ import (
 	"cube/client"
 	"cube/client/driver"
 	"cube/client/driver/docker"
-	"cube/client/edge"
-	"cube/client/edge/vip"
-	"cube/client/tunnel"
-	"cube/client/volume"
+	"cube/client/network/edge"
+	"cube/client/network/edge/vip"
+	"cube/client/network/tunnel"
+	"cube/client/storage/volumestore"
 	"cube/internal/lib/dirtree"
 	"cube/internal/lib/signal"
 )
@@ -51,7 +51,7 @@ type Installation struct {
 	NodeID               string
 	Docker               docker.Footprint
 	DockerProblem        string // why Docker's objects are unknown
-	Volumes              []volume.Stored
+	Volumes              []volumestore.Stored
 
 	copied   bool // NodeID may belong to an agent with another directory
 	noDocker bool // the node only ran other drivers
@@ -150,7 +150,7 @@ func unitOf(pid int) string {
 }
 
 func (i *Installation) findVolumes() {
-	i.Volumes = volume.ListStored(i.path("client", "volumes"))
+	i.Volumes = volumestore.ListStored(i.path("client", "volumes"))
 }
 
 // CheckConsent returns an error if one of the names is not that of a volume on this machine.
@@ -323,7 +323,7 @@ func (i *Installation) removeClientState(volumes []string) error {
 			}
 		}
 	}
-	volume.RemoveIfEmpty(i.path("client", "volumes"))
+	volumestore.RemoveIfEmpty(i.path("client", "volumes"))
 	// Only the state shows that this directory is a copy, and the state is deleted next. So forget the node's ID, or
 	// another uninstall would remove the original's Docker objects.
 	if i.copied {

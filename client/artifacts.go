@@ -10,17 +10,17 @@ import (
 	"slices"
 
 	"cube/api"
-	"cube/client/artifact"
+	"cube/client/core/instance"
+	"cube/client/core/launch"
+	"cube/client/core/runner"
 	"cube/client/driver"
-	"cube/client/instance"
-	"cube/client/launch"
-	"cube/client/runner"
+	"cube/client/images/artifactcache"
 	"cube/internal/lib/dirtree"
 	"cube/internal/lib/diskspace"
 )
 
-func (c *Client) openArtifacts() *artifact.Cache {
-	return artifact.Open(artifact.Config{
+func (c *Client) openArtifacts() *artifactcache.Cache {
+	return artifactcache.Open(artifactcache.Config{
 		Dir:   filepath.Join(cmp.Or(c.dir.RealPath(), c.dir.Path()), "artifacts"),
 		Links: c.allArtifactLinks,
 		Disk: func() (size, free int64, err error) {
@@ -52,9 +52,9 @@ func (c *Client) fetchArtifacts(ctx context.Context, r *launch.Request, t *api.T
 		return nil
 	}
 	for _, a := range t.Artifacts {
-		request := artifact.Request{Artifact: a, Job: r.Main.Job, Version: r.Main.Version,
+		request := artifactcache.Request{Artifact: a, Job: r.Main.Job, Version: r.Main.Version,
 			Images: imageSource{c, r.Main.ID, r.Progress}, Progress: r.Progress,
-			Network: func() (artifact.Dial, func(), error) { return c.network.Borrow(ctx, r, t) }}
+			Network: func() (artifactcache.Dial, func(), error) { return c.network.Borrow(ctx, r, t) }}
 		if err := c.artifacts.Link(ctx, request, launch.ArtifactLinks(dir)); err != nil {
 			return err
 		}
@@ -80,7 +80,7 @@ func (c *Client) artifactMounts(job string, t *api.Task) (mounts []driver.Volume
 	}
 	for _, a := range t.Artifacts {
 		if slices.ContainsFunc(t.SecretFiles, func(f api.SecretFile) bool { return f.Name == a.SecretPrefix() }) {
-			continue // Package inputs mounts it.
+			continue // Package secrets mounts it.
 		}
 		mounts = append(mounts,
 			driver.Volume{Name: a.Name, Path: c.artifacts.Path(job, a), Destination: a.Path(), ReadOnly: true})

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/client/runner"
-	"cube/client/state"
+	"cube/client/core/runner"
+	"cube/client/core/state"
 	"cube/internal/protocol/rpc"
 )
 

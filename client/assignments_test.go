@@ -6,8 +6,8 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
+	"cube/client/core/state"
 	"cube/client/driver"
-	"cube/client/state"
 )
 
 func TestStartAndStop(t *testing.T) {

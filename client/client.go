@@ -12,17 +12,17 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/api"
-	"cube/client/artifact"
-	"cube/client/check"
+	"cube/client/core/driverset"
+	"cube/client/core/fingerprint"
+	"cube/client/core/instance"
+	"cube/client/core/outbox"
+	"cube/client/core/runner"
+	"cube/client/core/state"
 	"cube/client/driver"
-	"cube/client/driverset"
-	"cube/client/fingerprint"
-	"cube/client/instance"
-	"cube/client/memfile"
-	"cube/client/metering"
-	"cube/client/outbox"
-	"cube/client/runner"
-	"cube/client/state"
+	"cube/client/images/artifactcache"
+	"cube/client/operations/metering"
+	"cube/client/security/memfile"
+	"cube/client/workloads/health/probe"
 	"cube/internal/lib/diskspace"
 	"cube/internal/lib/restic"
 	"cube/internal/protocol/rpc"
@@ -38,11 +38,11 @@ type Client struct {
 
 	dir       *state.Dir // nil if Config.Ephemeral is set, as are the next two
 	save      *state.Saver
-	artifacts *artifact.Cache
+	artifacts *artifactcache.Cache
 	// saved is the state loaded from disk at startup. Client.Run restores this state and then sets the field to nil.
 	saved *state.Saved
 	files *memfile.Store
-	probe func(context.Context, *api.Check, check.Target) (failure string) // see check.Prober
+	probe func(context.Context, *api.Check, probe.Target) (failure string) // see probe.Prober
 
 	drivers *driverset.Set
 	node    *fingerprint.Node
@@ -80,7 +80,7 @@ func New(cfg Config) (*Client, error) {
 	}
 	c := &Client{cfg: cfg, log: cfg.Logger, id: opened.NodeID, incarnation: rand.Uint64(), started: make(chan struct{}),
 		dir: opened.Dir, save: opened.Saver, saved: opened.Saved, files: memfile.New(opened.NodeID),
-		probe: check.New().Probe}
+		probe: probe.New().Probe}
 	if c.dir != nil {
 		c.artifacts = c.openArtifacts()
 	}
@@ -115,7 +115,7 @@ func open(cfg *Config) (state.Opened, error) {
 }
 
 // runCheck reads c.probe at each call, because tests replace it after New.
-func (c *Client) runCheck(ctx context.Context, spec *api.Check, target check.Target) string {
+func (c *Client) runCheck(ctx context.Context, spec *api.Check, target probe.Target) string {
 	return c.probe(ctx, spec, target)
 }
 

@@ -7,12 +7,12 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/api"
+	"cube/client/core/fingerprint"
 	"cube/client/driver"
-	"cube/client/fingerprint"
-	"cube/client/logship"
-	"cube/client/logstore"
-	"cube/client/pause"
-	"cube/client/volume"
+	"cube/client/operations/logs/logship"
+	"cube/client/operations/logs/logstore"
+	"cube/client/storage/pause"
+	"cube/client/storage/volumestore"
 	"cube/internal/lib/diskspace"
 	"cube/internal/lib/restic"
 	"cube/internal/model"
@@ -57,7 +57,7 @@ type Config struct {
 	Access       api.NodeAccess
 	Installation string // see api.Node.Installation
 	// HostPaths checks the paths of configured volumes. If it is nil, paths are mounted unchanged.
-	HostPaths *volume.Guard
+	HostPaths *volumestore.Guard
 
 	// NewIdentity gives the node a new ID and lets it join any cluster; see state.PreviousIdentity.
 	NewIdentity bool
@@ -127,7 +127,7 @@ type Config struct {
 // a one-line error.
 type Finders struct {
 	Devices func() ([]api.DeviceGroup, error) // sorted by api.SortDevices
-	Volumes *volume.Store
+	Volumes *volumestore.Store
 	Shared  func() ([]api.SharedDirectory, error) // includes the unusable ones
 }
 
@@ -211,7 +211,7 @@ func (t Tuning) withDefaults() Tuning {
 // afterward.
 func (c *Client) SetNodeSettings(s fingerprint.Settings) { c.node.SetSettings(s) }
 
-// EdgeProcess provides information about the node's edge process; see package client/edge. Its methods must be safe for
+// EdgeProcess provides information about the node's edge process; see package edge. Its methods must be safe for
 // concurrent use.
 type EdgeProcess interface {
 	// Fingerprint records the edge's ports and any errors in the node's description.

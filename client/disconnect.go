@@ -3,8 +3,8 @@ package client
 import (
 	"time"
 
-	"cube/client/runner"
-	"cube/client/state"
+	"cube/client/core/runner"
+	"cube/client/core/state"
 )
 
 // A node counts as disconnected while it can't reach a server that has a leader. If a task sets stop_on_client_after,

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cube/client/runner"
+	"cube/client/core/runner"
 )
 
 // adoptTimeout limits how long the first registration waits for the drivers to list their instances. On timeout, the

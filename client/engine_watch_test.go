@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/client/state"
+	"cube/client/core/state"
 	"cube/internal/model"
 )
 

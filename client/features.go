@@ -5,28 +5,28 @@ import (
 	"path/filepath"
 	"sync"
 
-	"cube/client/console"
-	"cube/client/diskpressure"
+	"cube/client/core/runner"
 	"cube/client/driver"
-	"cube/client/imagegc"
-	"cube/client/inputs"
-	"cube/client/logs"
-	"cube/client/metering"
+	"cube/client/images/imagegc"
 	"cube/client/network"
-	"cube/client/oomscore"
-	"cube/client/pause"
-	"cube/client/previewgc"
-	"cube/client/probe"
-	"cube/client/runner"
-	"cube/client/shutdown"
+	"cube/client/operations/diskpressure"
+	"cube/client/operations/logs"
+	"cube/client/operations/metering"
+	"cube/client/security/secrets"
 	"cube/client/storage"
+	"cube/client/storage/pause"
+	"cube/client/workloads/console"
+	"cube/client/workloads/health"
+	"cube/client/workloads/oomscore"
+	"cube/client/workloads/previewgc"
+	"cube/client/workloads/shutdown"
 )
 
 // features lists the node's features. Each owns its state, and this file connects them to the runner and to each other.
 type features struct {
-	inputs     *inputs.Manager
-	relay      *inputs.Relay
-	probes     *probe.Prober
+	inputs     *secrets.Manager
+	relay      *secrets.Relay
+	probes     *health.Checker
 	consoles   *console.Service
 	pauses     *pause.Manager
 	storage    *storage.Service
@@ -44,11 +44,11 @@ type features struct {
 func (c *Client) buildFeatures() {
 	cfg := &c.cfg
 	if !cfg.Ephemeral {
-		c.relay = &inputs.Relay{}
+		c.relay = &secrets.Relay{}
 	}
-	c.inputs = inputs.New(inputs.Config{Runner: c.runner, Node: c.node, Drivers: c.drivers, Dir: c.dir, Log: c.log,
+	c.inputs = secrets.New(secrets.Config{Runner: c.runner, Node: c.node, Drivers: c.drivers, Dir: c.dir, Log: c.log,
 		Files: c.files, Fetch: c.link.fetchSecrets, RetryDelay: retryDelay, Servers: cfg.Servers, Relay: c.relay})
-	c.probes = probe.New(probe.Config{Node: c.node, Probe: c.runCheck, Redactor: c.inputs.Redactor,
+	c.probes = health.New(health.Config{Node: c.node, Probe: c.runCheck, Redactor: c.inputs.Redactor,
 		SensitiveValues: c.inputs.SensitiveValues})
 	c.consoles = console.New(console.Config{Runner: c.runner, NodeName: cfg.Name})
 	c.pauses = pause.New(pause.Config{Runner: c.runner, Drivers: c.drivers, Log: c.log, Guard: cfg.GuardPause})

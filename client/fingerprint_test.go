@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/client/volume"
+	"cube/client/storage/volumestore"
 	"cube/internal/model"
 )
 
@@ -62,8 +62,8 @@ func TestDevicesChange(t *testing.T) {
 }
 
 // volumes returns a store with the given configured volumes.
-func (w *world) volumes(static ...api.NodeVolume) *volume.Store {
-	return volume.New(w.dir+"/volumes", static, volume.NewGuard(nil, static, w.dir+"/history"))
+func (w *world) volumes(static ...api.NodeVolume) *volumestore.Store {
+	return volumestore.New(w.dir+"/volumes", static, volumestore.NewGuard(nil, static, w.dir+"/history"))
 }
 
 // The servers learn about changes to volumes immediately. A volume that is in use cannot be withdrawn.

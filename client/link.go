@@ -12,9 +12,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/api"
-	"cube/client/outbox"
-	"cube/client/runner"
-	"cube/client/state"
+	"cube/client/core/outbox"
+	"cube/client/core/runner"
+	"cube/client/core/state"
 	"cube/internal/lib/backoff"
 	"cube/internal/lib/signal"
 )

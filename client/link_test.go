@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/client/core/state"
 	"cube/client/driver"
-	"cube/client/state"
 )
 
 func TestReconnect(t *testing.T) {

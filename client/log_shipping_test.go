@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/client/logship"
-	"cube/client/runner"
+	"cube/client/core/runner"
+	"cube/client/operations/logs/logship"
 	"cube/internal/model"
 )
 

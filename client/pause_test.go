@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/client/check"
 	"cube/client/driver"
+	"cube/client/workloads/health/probe"
 	"cube/internal/lib/signal"
 )
 
@@ -55,7 +55,7 @@ func TestPause(t *testing.T) {
 			}
 		}
 		w.alter = func(c *Client) {
-			c.probe = func(ctx context.Context, _ *api.Check, _ check.Target) string {
+			c.probe = func(ctx context.Context, _ *api.Check, _ probe.Target) string {
 				signal.Pause(ctx, 900*time.Millisecond)
 				return strings.Repeat("timeout", count())
 			}

@@ -10,9 +10,9 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
-	"cube/client/check"
-	"cube/client/probe"
-	"cube/client/state"
+	"cube/client/core/state"
+	"cube/client/workloads/health"
+	"cube/client/workloads/health/probe"
 	"cube/internal/lib/signal"
 	"cube/internal/model"
 )
@@ -27,7 +27,7 @@ type probeResults struct {
 	takes  time.Duration
 }
 
-func (p *probeResults) probe(ctx context.Context, c *api.Check, t check.Target) string {
+func (p *probeResults) probe(ctx context.Context, c *api.Check, t probe.Target) string {
 	p.mu.Lock()
 	p.probes, p.inside = p.probes+1, p.inside+1
 	p.most = max(p.most, p.inside)
@@ -173,8 +173,8 @@ func TestProbesAreLimited(t *testing.T) {
 		for _, id := range ids {
 			w.wantHealth(id, api.HealthHealthy)
 		}
-		if p.most != probe.MaxProbes {
-			t.Errorf("%d probes at once, want %d", p.most, probe.MaxProbes)
+		if p.most != health.MaxProbes {
+			t.Errorf("%d probes at once, want %d", p.most, health.MaxProbes)
 		}
 	})
 }
@@ -291,13 +291,13 @@ func TestHungProbesDoNotBlockOtherNamespaces(t *testing.T) {
 	withProbes(t, func(t *testing.T, w *world, p *probeResults) {
 		p.takes = time.Hour
 		patient := checked(func(c *api.Check) { c.Interval, c.Timeout = time.Hour, time.Hour })
-		for n := range uint32(probe.MaxProbes + 10) {
+		for n := range uint32(health.MaxProbes + 10) {
 			w.s.place(w.c.NodeID(), job(nil, named("blog:slow"), patient), n,
 				api.PortBinding{Label: "http", Host: 20000 + int(n), To: 80})
 		}
 		w.after(15 * time.Second)
-		if n := p.count(); n != probe.MaxProbes {
-			t.Fatalf("%d probes hang, want %d", n, probe.MaxProbes)
+		if n := p.count(); n != health.MaxProbes {
+			t.Fatalf("%d probes hang, want %d", n, health.MaxProbes)
 		}
 		p.mu.Lock()
 		p.takes = 0

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/client/core/runner"
 	"cube/client/driver"
-	"cube/client/runner"
 )
 
 func TestAgentRestartAdoptsInstances(t *testing.T) {

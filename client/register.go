@@ -5,8 +5,8 @@ import (
 	"reflect"
 
 	"cube/api"
-	"cube/client/runner"
-	"cube/client/state"
+	"cube/client/core/runner"
+	"cube/client/core/state"
 	"cube/internal/protocol/rpc"
 )
 

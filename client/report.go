@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/client/runner"
+	"cube/client/core/runner"
 	"cube/internal/lib/signal"
 	"cube/internal/protocol/rpc"
 )

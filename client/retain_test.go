@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/client/runner"
+	"cube/client/core/runner"
 )
 
 func TestEndedAllocationsAreForgotten(t *testing.T) {

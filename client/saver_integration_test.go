@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cube/api"
-	"cube/client/state"
+	"cube/client/core/state"
 )
 
 // TestRealFullDisk fills a small file system while the client uses it. It needs permission to mount one.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/client/state"
+	"cube/client/core/state"
 )
 
 // fullDisk is a store whose writes fail while full is set.

@@ -12,9 +12,9 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
-	"cube/client/check"
 	"cube/client/driver"
-	"cube/client/memfile"
+	"cube/client/security/memfile"
+	"cube/client/workloads/health/probe"
 	"cube/internal/protocol/rpc"
 )
 
@@ -36,12 +36,12 @@ func TestCheckOutputIsRedacted(t *testing.T) {
 				}
 			}
 			w.alter = func(c *Client) {
-				c.probe = func(ctx context.Context, spec *api.Check, target check.Target) string {
+				c.probe = func(ctx context.Context, spec *api.Check, target probe.Target) string {
 					target.Exec = func(_ context.Context, _ []string, out io.Writer) (int, error) {
 						_, err := io.WriteString(out, "wrong password "+value)
 						return 1, err
 					}
-					return check.New().Probe(ctx, spec, target)
+					return probe.New().Probe(ctx, spec, target)
 				}
 			}
 			w.up()
@@ -76,7 +76,7 @@ func TestSensitiveCheckWaitsForItsValue(t *testing.T) {
 			}
 		}
 		w.alter = func(c *Client) {
-			c.probe = func(_ context.Context, spec *api.Check, _ check.Target) string {
+			c.probe = func(_ context.Context, spec *api.Check, _ probe.Target) string {
 				probes.Add(1)
 				if spec.Command[1] != "hunter2" {
 					t.Errorf("the check ran %q", spec.Command)

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/client/state"
+	"cube/client/core/state"
 	"cube/internal/model"
 	"cube/internal/protocol/rpc"
 )

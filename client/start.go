@@ -8,8 +8,8 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/client/core/launch"
 	"cube/client/driver"
-	"cube/client/launch"
 	"cube/internal/model"
 )
 

@@ -4,10 +4,10 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/client/core/fingerprint"
+	"cube/client/core/instance"
+	"cube/client/core/launch"
 	"cube/client/driver"
-	"cube/client/fingerprint"
-	"cube/client/instance"
-	"cube/client/launch"
 )
 
 // TestAttackForbiddenAssignment checks that the client enforces its access lists instead of relying on the scheduler.

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/client/core/state"
 	"cube/client/driver"
 	"cube/client/driver/fake"
-	"cube/client/state"
 )
 
 // TestDamagedStateIsRebuilt damages state.db in several ways. Instances keep running, and the restart counts are

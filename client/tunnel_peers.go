@@ -13,7 +13,7 @@ import (
 	"cube/internal/protocol/rpc"
 )
 
-// Tunnel is the node's end of the tunnel; see package client/tunnel. Its methods must be safe for concurrent use.
+// Tunnel is the node's end of the tunnel; see package tunnel. Its methods must be safe for concurrent use.
 type Tunnel interface {
 	// Fingerprint sets the node's Tunnel, if it has one, and the attributes that describe it.
 	Fingerprint(*api.Node)

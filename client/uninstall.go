@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 
+	"cube/client/core/driverset"
+	"cube/client/core/state"
 	"cube/client/driver"
-	"cube/client/driverset"
-	"cube/client/memfile"
-	"cube/client/state"
+	"cube/client/security/memfile"
 )
 
 // ErrCopied means that the instances of a data directory's node may belong to an agent that uses another directory.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/client/launch"
+	"cube/client/core/launch"
 	"cube/command/cli"
 	"cube/internal/test/cubetest"
 	"cube/internal/test/memnet"

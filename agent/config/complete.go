@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/api"
-	"cube/client/edge"
+	"cube/client/network/edge"
 )
 
 // Dev returns the configuration for `cube agent -dev`.

@@ -8,12 +8,12 @@ import (
 	"cube/agent/server"
 	"cube/api"
 	"cube/client"
-	"cube/client/device"
+	"cube/client/core/device"
 	"cube/client/driver"
-	"cube/client/edge"
-	"cube/client/logship"
-	"cube/client/logstore"
-	"cube/client/volume"
+	"cube/client/network/edge"
+	"cube/client/operations/logs/logship"
+	"cube/client/operations/logs/logstore"
+	"cube/client/storage/volumestore"
 	"cube/internal/model"
 	"cube/internal/protocol/identity"
 )
@@ -92,14 +92,14 @@ type Server struct {
 type Client struct {
 	Enabled     bool
 	Meta        map[string]string
-	Reserved    api.Resources  // resources that instances cannot use
-	Devices     []device.Block // devices that are not detected automatically
-	Volumes     []volume.Block // host directories that tasks can mount
-	NewIdentity bool           // register as a new node, for example if the data directory was copied
-	Sandbox     bool           // enable the exec, java and qemu drivers
-	RawExec     bool           // enable the raw_exec driver, which runs instances without isolation
-	Access      api.NodeAccess // namespaces that may use raw_exec and registry logins
-	Drivers     DriverFactory  // defaults to docker, plus raw_exec if enabled
+	Reserved    api.Resources       // resources that instances cannot use
+	Devices     []device.Block      // devices that are not detected automatically
+	Volumes     []volumestore.Block // host directories that tasks can mount
+	NewIdentity bool                // register as a new node, for example if the data directory was copied
+	Sandbox     bool                // enable the exec, java and qemu drivers
+	RawExec     bool                // enable the raw_exec driver, which runs instances without isolation
+	Access      api.NodeAccess      // namespaces that may use raw_exec and registry logins
+	Drivers     DriverFactory       // defaults to docker, plus raw_exec if enabled
 
 	Logs      *logship.Target // receives the output of all instances; nil disables log shipping
 	LogLimits logstore.Limits

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"cube/api"
-	"cube/client/device"
+	"cube/client/core/device"
 	"cube/internal/test/docstest"
 	"cube/internal/test/released"
 )

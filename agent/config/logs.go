@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/client/logship"
-	"cube/client/logstore"
+	"cube/client/operations/logs/logship"
+	"cube/client/operations/logs/logstore"
 	"cube/internal/lib/outbound"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/hcl/v2/gohcl"
 
 	"cube/api"
-	"cube/client/device"
-	"cube/client/volume"
+	"cube/client/core/device"
+	"cube/client/storage/volumestore"
 	"cube/internal/protocol/identity"
 )
 
@@ -82,9 +82,9 @@ func (c *Config) merge(path string, f *configFile) error {
 			return fmt.Errorf("%s: client: %w", path, err)
 		}
 		for _, v := range s.Volumes {
-			c.Client.Volumes = append(c.Client.Volumes, volume.Block(v))
+			c.Client.Volumes = append(c.Client.Volumes, volumestore.Block(v))
 		}
-		if _, _, err := volume.Static(c.Client.Volumes); err != nil {
+		if _, _, err := volumestore.Static(c.Client.Volumes); err != nil {
 			return fmt.Errorf("%s: client: %w", path, err)
 		}
 		c.Client.Enabled = s.Enabled == nil || *s.Enabled

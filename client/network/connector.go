@@ -13,13 +13,13 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/api"
-	"cube/client/artifact"
+	"cube/client/core/fingerprint"
+	"cube/client/core/instance"
+	"cube/client/core/launch"
+	"cube/client/core/runner"
 	"cube/client/driver"
 	"cube/client/driver/netns"
-	"cube/client/fingerprint"
-	"cube/client/instance"
-	"cube/client/launch"
-	"cube/client/runner"
+	"cube/client/images/artifactcache"
 )
 
 // Config holds what a Connector needs.
@@ -87,7 +87,7 @@ func (c *Connector) attach(ctx context.Context, d driver.Driver, cfg *driver.Con
 // Borrow returns a function that dials with a task's rights. It dials from a network like that of a sandbox, so that
 // the task's firewall rules apply. The network lasts until the caller calls release.
 func (c *Connector) Borrow(ctx context.Context, r *launch.Request, t *api.Task,
-) (dial artifact.Dial, release func(), err error) {
+) (dial artifactcache.Dial, release func(), err error) {
 	direct := func(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", to.String())
 	}

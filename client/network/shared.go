@@ -4,9 +4,9 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/client/instance"
-	"cube/client/launch"
-	"cube/client/runner"
+	"cube/client/core/instance"
+	"cube/client/core/launch"
+	"cube/client/core/runner"
 )
 
 // sharing maps the allocations that use another task's network to the container that they last joined.

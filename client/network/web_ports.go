@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"cube/api"
-	"cube/client/instance"
-	"cube/client/runner"
+	"cube/client/core/instance"
+	"cube/client/core/runner"
 )
 
 func wantsWebPort(p api.Port) bool { return len(p.WebPorts("")) > 0 }

@@ -8,10 +8,10 @@ import (
 	"os"
 
 	"cube/api"
+	"cube/client/core/runner"
 	"cube/client/driver"
-	"cube/client/migrate"
-	"cube/client/runner"
-	"cube/client/volume"
+	"cube/client/storage/volumestore"
+	"cube/client/storage/volumetar"
 	"cube/internal/lib/restic"
 	"cube/internal/lib/share"
 	"cube/internal/model"
@@ -42,7 +42,7 @@ func (s *Service) BackUpVolume(ctx context.Context, o rpc.BackupOrder, repositor
 	}
 	count := s.cfg.Volumes.CountBackup(v.Name, o.MinCount)
 	s.registerVolumes()
-	b := volume.Backup{Order: o, Count: count, Repository: s.repository(repository, o.Password),
+	b := volumestore.Backup{Order: o, Count: count, Repository: s.repository(repository, o.Password),
 		Progress: pause.Progress, Spool: s.cfg.Volumes.SpoolPath(o.Volume)}
 	if len(o.Policy.Command) > 0 {
 		return s.backUpDump(ctx, b)
@@ -54,7 +54,7 @@ func (s *Service) repository(h http.Handler, password string) restic.Repository 
 	return restic.Repository{Handler: h, Password: password, Twin: s.cfg.Restic}
 }
 
-func (s *Service) backUpDump(ctx context.Context, b volume.Backup) (*rpc.BackupResult, error) {
+func (s *Service) backUpDump(ctx context.Context, b volumestore.Backup) (*rpc.BackupResult, error) {
 	id := b.Order.Allocation
 	redact := func(text string) string { return text }
 	err := s.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) {
@@ -111,7 +111,7 @@ func (w *progressWriter) Write(p []byte) (int, error) {
 
 // importVolume restores a volume from a user's archive.
 func (s *Service) importVolume(ctx context.Context, change model.VolumeChange, data io.Reader) error {
-	archive, err := migrate.OpenArchive(data)
+	archive, err := volumetar.OpenArchive(data)
 	if err != nil {
 		return api.Errorf(api.CodeConflict, "%w", err)
 	}
@@ -125,7 +125,7 @@ func (s *Service) importVolume(ctx context.Context, change model.VolumeChange, d
 	})
 }
 
-func (s *Service) restore(ctx context.Context, o rpc.RestoreOrder, fill volume.FillFunc) error {
+func (s *Service) restore(ctx context.Context, o rpc.RestoreOrder, fill volumestore.FillFunc) error {
 	if o.Change.Rehearsal != 0 {
 		return s.restoreRehearsal(ctx, o, fill)
 	}

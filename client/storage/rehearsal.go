@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/client/core/instance"
+	"cube/client/core/launch"
+	"cube/client/core/runner"
 	"cube/client/driver"
-	"cube/client/instance"
-	"cube/client/launch"
-	"cube/client/runner"
-	"cube/client/volume"
+	"cube/client/storage/volumestore"
 	"cube/internal/lib/dirtree"
 	"cube/internal/lib/signal"
 	"cube/internal/protocol/rpc"
@@ -28,7 +28,7 @@ func (s *Service) rehearsalDir(id api.ID) string {
 }
 
 // restoreRehearsal gives a rehearsal one of its backups.
-func (s *Service) restoreRehearsal(ctx context.Context, o rpc.RestoreOrder, fill volume.FillFunc) error {
+func (s *Service) restoreRehearsal(ctx context.Context, o rpc.RestoreOrder, fill volumestore.FillFunc) error {
 	id := o.Change.Rehearsal
 	if s.cfg.Rehearsals == "" {
 		return api.Errorf(api.CodeNotSupported, "node %s has no data directory", s.cfg.NodeName)
@@ -36,7 +36,7 @@ func (s *Service) restoreRehearsal(ctx context.Context, o rpc.RestoreOrder, fill
 	if err := s.awaitRehearsal(ctx, id); err != nil {
 		return err
 	}
-	if err := volume.RestoreScratch(s.rehearsalDir(id), o, fill); err != nil {
+	if err := volumestore.RestoreScratch(s.rehearsalDir(id), o, fill); err != nil {
 		return err
 	}
 	return s.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) {
@@ -112,7 +112,7 @@ func createForRehearsal(ctx context.Context, dir string, source seedSource) erro
 	if err != nil {
 		return err
 	}
-	return volume.WriteSeed(ctx, dir, l, source)
+	return volumestore.WriteSeed(ctx, dir, l, source)
 }
 
 // RehearsalMounts returns the mounts of a rehearsal, and nil for any other instance.

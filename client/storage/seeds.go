@@ -10,11 +10,11 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/client/core/instance"
+	"cube/client/core/launch"
+	"cube/client/core/runner"
 	"cube/client/driver"
-	"cube/client/instance"
-	"cube/client/launch"
-	"cube/client/runner"
-	"cube/client/volume"
+	"cube/client/storage/volumestore"
 	"cube/internal/lib/ociarchive"
 	"cube/internal/lib/seed"
 	"cube/internal/lib/signal"
@@ -36,7 +36,7 @@ func (s *Service) ApplySeeds(ctx context.Context, r *launch.Request, t *api.Task
 		if configured && !request.Seeded() {
 			continue
 		}
-		o := volume.SeedOrder{Job: r.Job, Source: seedSource{r, request, images},
+		o := volumestore.SeedOrder{Job: r.Job, Source: seedSource{r, request, images},
 			Mounts:      cmp.Or(t.Container(r.Instance.Part), t).UseOf(v.Name).Mounts,
 			StopWriters: func(ctx context.Context) error { return s.stopWriters(ctx, r.Main.ID, request) }}
 		if request.Seeded() && r.Main.Status.StartedAt == 0 {
@@ -100,7 +100,7 @@ func (s *Service) checkSeed(ctx context.Context, change model.VolumeChange) (*mo
 	return &model.VolumeDone{Seed: answer}, nil
 }
 
-// seedSource gets the seeds of a starting instance from the servers. It implements volume.SeedSource.
+// seedSource gets the seeds of a starting instance from the servers. It implements volumestore.SeedSource.
 type seedSource struct {
 	start  *launch.Request
 	volume api.VolumeRequest

@@ -1,5 +1,5 @@
 // Package storage creates, moves, backs up and restores volumes. It checks each step against the running instances.
-// Packages volume and migrate do the work on the disk.
+// Packages volumestore and volumetar do the work on the disk.
 package storage
 
 import (
@@ -9,9 +9,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/api"
-	"cube/client/fingerprint"
-	"cube/client/runner"
-	"cube/client/volume"
+	"cube/client/core/fingerprint"
+	"cube/client/core/runner"
+	"cube/client/storage/volumestore"
 	"cube/internal/lib/restic"
 	"cube/internal/lib/share"
 )
@@ -22,14 +22,14 @@ type Config struct {
 	Node       *fingerprint.Node
 	NodeName   string
 	Log        hclog.Logger
-	Volumes    *volume.Store // optional
-	HostPaths  *volume.Guard // optional
-	Rehearsals string        // the directory for the volumes of rehearsals; optional
+	Volumes    *volumestore.Store // optional
+	HostPaths  *volumestore.Guard // optional
+	Rehearsals string             // the directory for the volumes of rehearsals; optional
 	Restic     restic.Twin
 
 	// Register sends the node's description to the servers if it has changed.
 	Register    func(*api.Node)
-	HoldWriters volume.HoldFunc
+	HoldWriters volumestore.HoldFunc
 	// Redactor returns a function that removes an allocation's secrets from its output.
 	Redactor func(*runner.Loop, api.ID) func(string) string
 }
@@ -38,7 +38,7 @@ type Config struct {
 type Service struct {
 	cfg       Config
 	backups   share.Pool // by volume
-	pauses    volume.Pauses
+	pauses    volumestore.Pauses
 	transfers atomic.Int32   // data transfers in either direction
 	running   sync.WaitGroup // tracks the goroutines of outgoing transfers and of the sweep
 

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/client/instance"
-	"cube/client/launch"
-	"cube/client/migrate"
-	"cube/client/runner"
+	"cube/client/core/instance"
+	"cube/client/core/launch"
+	"cube/client/core/runner"
+	"cube/client/storage/volumetar"
 	"cube/internal/lib/seed"
 	"cube/internal/lib/signal"
 	"cube/internal/model"
@@ -105,7 +105,7 @@ func (s *Service) SendVolume(ctx context.Context, name string) (io.ReadCloser, e
 	in, out := io.Pipe()
 	s.running.Go(func() {
 		defer s.transfers.Add(-1)
-		out.CloseWithError(migrate.Pack(ctx, out, v.Path)) // never fails
+		out.CloseWithError(volumetar.Pack(ctx, out, v.Path)) // never fails
 	})
 	return in, nil
 }

@@ -81,7 +81,7 @@ func openDirectory(ctx context.Context, s *cli.Session, name string) (*ImportSou
 	return source, err
 }
 
-// walkDirectory follows no links. Package migrate has a similar walk, which only works on Linux.
+// walkDirectory follows no links. Package volumetar has a similar walk, which only works on Linux.
 func walkDirectory(ctx context.Context, dir string, visit entryVisitor) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {

@@ -1,5 +1,5 @@
-// Package filecopy writes and extracts the archives of 'cube task cp'; see api.CopyRequest. Unlike package migrate, it
-// works on all systems and merges into existing directories. Neither the archive nor the files are trusted.
+// Package filecopy writes and extracts the archives of 'cube task cp'; see api.CopyRequest. Unlike package volumetar,
+// it works on all systems and merges into existing directories. Neither the archive nor the files are trusted.
 package filecopy
 
 import (

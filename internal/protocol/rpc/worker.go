@@ -46,7 +46,7 @@ type Worker interface {
 	SetEdgeMode(ctx context.Context, mode api.EdgeMode) error
 	// Volume performs one step of creating, moving or deleting a volume.
 	Volume(ctx context.Context, c model.VolumeChange) (*model.VolumeDone, error)
-	// SendVolume streams the contents of the named volume in the format defined by package client/migrate. The volume
+	// SendVolume streams the contents of the named volume in the format of package volumetar. The volume
 	// must not be in use.
 	SendVolume(ctx context.Context, name string) (io.ReadCloser, error)
 	// ReceiveVolume creates a volume from a stream produced by SendVolume. The volume does not become visible until all

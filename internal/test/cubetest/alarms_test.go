@@ -11,7 +11,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/client/driver"
-	"cube/client/edge/table"
+	"cube/client/network/edge/table"
 	"cube/internal/model"
 	"cube/internal/test/memnet"
 	"cube/internal/test/tier"

@@ -22,7 +22,7 @@ import (
 
 	"cube/api"
 	"cube/client"
-	"cube/client/edge/table"
+	"cube/client/network/edge/table"
 	"cube/fsm"
 	"cube/internal/test/cost"
 	"cube/internal/test/memnet"

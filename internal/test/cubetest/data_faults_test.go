@@ -12,7 +12,7 @@ import (
 	"cube/api"
 	"cube/client"
 	"cube/client/driver"
-	"cube/client/volume"
+	"cube/client/storage/volumestore"
 	"cube/internal/test/memnet"
 )
 
@@ -59,7 +59,7 @@ func (o *operator) addMachine(name, ip string) {
 			m.check(os.MkdirAll(filepath.Join(dir, "exported"), 0o700)) // An empty one would count as unmounted.
 		}
 		m.check(os.MkdirAll(dir, 0o700))
-		m.cfg.Client.Volumes = []volume.Block{{Name: "db-data", Path: dir, Shared: o.shared,
+		m.cfg.Client.Volumes = []volumestore.Block{{Name: "db-data", Path: dir, Shared: o.shared,
 			Namespaces: []string{o.namespace}}}
 	}
 	customize := m.cfg.Client.Customize

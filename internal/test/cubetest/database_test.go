@@ -10,7 +10,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/client/edge/table"
+	"cube/client/network/edge/table"
 	"cube/internal/test/tier"
 )
 

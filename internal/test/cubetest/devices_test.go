@@ -9,7 +9,7 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
-	"cube/client/device"
+	"cube/client/core/device"
 	"cube/internal/test/memnet"
 )
 

@@ -14,7 +14,7 @@ import (
 	"cube/api"
 	"cube/client"
 	"cube/client/driver"
-	"cube/client/edge/table"
+	"cube/client/network/edge/table"
 	"cube/internal/model"
 	"cube/internal/protocol/rpc"
 	"cube/internal/test/memnet"

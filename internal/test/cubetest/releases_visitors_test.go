@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/client/edge/table"
+	"cube/client/network/edge/table"
 )
 
 // visitors call the releaser's site, and compare what they get with what Cube shows.

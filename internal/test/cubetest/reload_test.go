@@ -10,7 +10,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/client/memfile"
+	"cube/client/security/memfile"
 	"cube/internal/test/memnet"
 	"cube/internal/test/tier"
 )

@@ -14,8 +14,8 @@ import (
 
 	"cube/api"
 	"cube/client"
-	"cube/client/edge/outcome"
-	"cube/client/edge/table"
+	"cube/client/network/edge/outcome"
+	"cube/client/network/edge/table"
 	"cube/internal/lib/signal"
 	"cube/internal/model"
 	"cube/internal/protocol/rpc"

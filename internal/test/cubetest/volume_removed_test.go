@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/client/volume"
+	"cube/client/storage/volumestore"
 	"cube/internal/test/memnet"
 )
 
@@ -41,15 +41,15 @@ func TestAttackRemovedVolume(t *testing.T) {
 			})
 		}
 		c.NodesReady(1, time.Minute)
-		restartWith(volume.Block{Name: "data", Path: outer})
+		restartWith(volumestore.Block{Name: "data", Path: outer})
 		c.Submit(fakeTask("db", `volume "data" { destination = "/v" }`))
 		c.Runs("db", 1, time.Minute)
 		plain, planted := filepath.Join(outer, "plain"), filepath.Join(outer, "planted")
 		n.check(os.Mkdir(plain, 0o700))
 		n.check(os.Symlink(t.TempDir(), planted))
 
-		restartWith(volume.Block{Name: "plain", Path: plain}, volume.Block{Name: "planted", Path: planted},
-			volume.Block{Name: "unrelated", Path: t.TempDir()})
+		restartWith(volumestore.Block{Name: "plain", Path: plain}, volumestore.Block{Name: "planted", Path: planted},
+			volumestore.Block{Name: "unrelated", Path: t.TempDir()})
 		c.Runs("db", 1, time.Minute)
 		offers("[unrelated]", time.Second)
 

@@ -18,8 +18,8 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/driver/fake"
-	edgedns "cube/client/edge/dns"
-	"cube/client/edge/table"
+	edgedns "cube/client/network/edge/dns"
+	"cube/client/network/edge/table"
 	"cube/internal/model"
 )
 

@@ -17,7 +17,7 @@ import (
 
 	"cube/api"
 	"cube/client"
-	"cube/client/edge/table"
+	"cube/client/network/edge/table"
 	"cube/fsm"
 	"cube/internal/lib/ociarchive/archivetest"
 	"cube/internal/test/cost"

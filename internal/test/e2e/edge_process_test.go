@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"testing"
 
-	"cube/client/edge/web"
+	"cube/client/network/edge/web"
 )
 
 const (

@@ -12,22 +12,22 @@ import (
 // layers lists the directories of the product, and the other directories that their packages may import. Within one
 // directory, the compiler's ban on cycles is enough. Tests and tools may import anything.
 var layers = map[string]string{
-	"internal/model":    "api",
-	"internal/lib":      "api internal/model",
-	"internal/protocol": ground,
-	"api":               ground,
-	"jobspec":           "api",
-	"scheduler":         "api internal/model",
-	"fsm":               ground,
-	"website":           "",
-	"website/examples":  "api",
-	"client":            ground,
-	"client/driver":     ground,
-	"client/edge":       ground + " client/driver",
-	"agent/server":      ground + " jobspec scheduler fsm",
-	"agent":             ground + " fsm website client",
-	"command":           ground + " jobspec fsm website agent",
-	".":                 "command",
+	"internal/model":      "api",
+	"internal/lib":        "api internal/model",
+	"internal/protocol":   ground,
+	"api":                 ground,
+	"jobspec":             "api",
+	"scheduler":           "api internal/model",
+	"fsm":                 ground,
+	"website":             "",
+	"website/examples":    "api",
+	"client":              ground,
+	"client/driver":       ground,
+	"client/network/edge": ground + " client/driver",
+	"agent/server":        ground + " jobspec scheduler fsm",
+	"agent":               ground + " fsm website client",
+	"command":             ground + " jobspec fsm website agent",
+	".":                   "command",
 }
 
 // ground is what nearly every layer builds on.
@@ -115,7 +115,7 @@ func TestDependencies(t *testing.T) {
 			"package gossip hides how members find each other"},
 		{"github.com/docker/docker/", "client/driver/docker", "only the docker driver knows Docker"},
 		{"github.com/compose-spec/", "command/compose jobspec/convert", "nothing behind the CLI knows about Compose"},
-		{"golang.zx2c4.com/", "client/tunnel", "only package tunnel knows WireGuard"},
+		{"golang.zx2c4.com/", "client/network/tunnel", "only package tunnel knows WireGuard"},
 		{"github.com/jackc/", "agent/server/storage/walarchive", "only package walarchive talks to PostgreSQL"},
 		{"github.com/minio/", "agent/server/storage/backup", "backup.Store hides where backups are kept"},
 		{"github.com/prometheus/", "agent/metrics", "other packages return plain numbers, and this one names them"},
@@ -141,7 +141,7 @@ func TestPurePackages(t *testing.T) {
 	clock := []string{"Now", "Since", "Until", "After", "AfterFunc", "NewTimer", "NewTicker", "Tick", "Sleep"}
 	for _, s := range tree(t) {
 		// The client's state machine follows the same rules, but needs the types of client/driver, which isn't pure.
-		if s.test || (!pure(s.pkg) && s.pkg != "client/instance") {
+		if s.test || (!pure(s.pkg) && s.pkg != "client/core/instance") {
 			continue
 		}
 		for _, path := range s.imports {
@@ -170,7 +170,7 @@ func pure(pkg string) bool {
 func TestOnlyTheRunnerSteps(t *testing.T) {
 	for _, s := range tree(t) {
 		for _, call := range selectors(s, "instance") {
-			if call.Sel.Name == "Step" && !s.test && s.pkg != "client/runner" {
+			if call.Sel.Name == "Step" && !s.test && s.pkg != "client/core/runner" {
 				t.Errorf("%s:%d: pass the event to the runner, which also saves and reports", s.path, s.line(call))
 			}
 		}

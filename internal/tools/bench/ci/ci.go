@@ -198,7 +198,7 @@ func measureMicro(ctx context.Context, _ Config, metrics map[string]float64) err
 			"scheduler", "BenchmarkSchedule/constraints/1x1000", "allocs/op", 1000},
 		{"Apply: allocations per placement", "fsm", "BenchmarkCommitPlan", "allocs/op", 1000},
 		{"Apply: allocations per status", "fsm", "BenchmarkUpdateStatuses", "allocs/op", 1000},
-		{"Diff of 200 instances: allocations", "client/instance", "BenchmarkDiff", "allocs/op", 1},
+		{"Diff of 200 instances: allocations", "client/core/instance", "BenchmarkDiff", "allocs/op", 1},
 		{"log size per placement", "fsm", "BenchmarkEncodePlan", "B/placement", 1},
 		{"state memory per allocation", "fsm", "BenchmarkMemory", "B/allocation", 1},
 	} {

@@ -25,7 +25,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/api"
-	"cube/client/edge"
+	"cube/client/network/edge"
 	"cube/internal/lib/signal"
 	"cube/internal/model"
 	"cube/internal/protocol/rpc"
