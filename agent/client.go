@@ -10,6 +10,7 @@ import (
 	"cube/api"
 	"cube/client"
 	"cube/client/core/device"
+	"cube/client/core/link"
 	"cube/client/driver"
 	"cube/client/driver/supervised"
 	"cube/client/network/edge"
@@ -23,7 +24,7 @@ import (
 func (a *Agent) newClient() error {
 	dir := filepath.Join(a.cfg.DataDir, "client")
 	var supervisor interface { // stays nil if a.edge is nil
-		client.Edge
+		link.Edge
 		client.EdgeProcess
 		driver.PrivateNetwork
 	}

@@ -11,7 +11,7 @@ import (
 
 	"cube/agent/server/core/dispatcher"
 	"cube/api"
-	"cube/client"
+	"cube/client/core/link"
 	"cube/internal/model"
 	"cube/internal/protocol/identity"
 	"cube/internal/protocol/rpc"
@@ -42,7 +42,7 @@ type Connector struct {
 }
 
 // Connect implements client.Config.Connect. Each session is served by its own goroutine until it closes.
-func (c *Connector) Connect(ctx context.Context, addr string, h client.Hello) (client.Conn, error) {
+func (c *Connector) Connect(ctx context.Context, addr string, h link.Hello) (link.Conn, error) {
 	s, err := c.dial(ctx, addr, h)
 	if api.CodeOf(err) == api.CodeUnauthenticated {
 		select {
@@ -69,7 +69,7 @@ func (c *Connector) Wait() { c.serving.Wait() }
 // dialTimeout is short, because the kernel of even the busiest server answers at once.
 const dialTimeout = 5 * time.Second
 
-func (c *Connector) dial(ctx context.Context, addr string, h client.Hello) (*session.Session, error) {
+func (c *Connector) dial(ctx context.Context, addr string, h link.Hello) (*session.Session, error) {
 	dial, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	conn, err := c.Dial(dial, addr)

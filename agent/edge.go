@@ -17,7 +17,7 @@ import (
 
 	"cube/agent/config"
 	"cube/api"
-	"cube/client"
+	"cube/client/core/link"
 	"cube/client/network/edge"
 	"cube/client/network/tunnel"
 	"cube/internal/lib/heaptrim"
@@ -58,7 +58,7 @@ func (a *Agent) edgeStage() stage {
 
 // connect implements client.Config.Connect. It stops the edge process if the node has been removed, so that the machine
 // doesn't keep serving old routes with the cluster's certificates.
-func (a *Agent) connect(ctx context.Context, addr string, h client.Hello) (client.Conn, error) {
+func (a *Agent) connect(ctx context.Context, addr string, h link.Hello) (link.Conn, error) {
 	if h.ClusterID == "" || h.ClusterID == a.restoredCluster() {
 		if err := a.joinRestoredCluster(ctx); err != nil {
 			return nil, err

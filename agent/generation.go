@@ -11,7 +11,7 @@ import (
 
 	"cube/agent/config"
 	"cube/api"
-	"cube/client"
+	"cube/client/core/link"
 	"cube/internal/lib/signal"
 	"cube/internal/protocol/generation"
 	"cube/internal/protocol/identity"
@@ -100,7 +100,7 @@ func (a *Agent) stopAsCopy(c *generation.Counter) error {
 }
 
 // CheckIn reports a client's generation over a session that a Connector has opened.
-func CheckIn(ctx context.Context, conn client.Conn, claim generation.Record) (generation.Answer, error) {
+func CheckIn(ctx context.Context, conn link.Conn, claim generation.Record) (generation.Answer, error) {
 	return generation.CheckIn{Claim: claim}.Send(ctx, conn.(*clientConn).session.Call)
 }
 
@@ -121,7 +121,7 @@ func (a *Agent) checkInAsClient(ctx context.Context, claim generation.Record) []
 
 // checkNewSession checks in before the node registers. So a machine that was replaced while it was off starts no
 // instances.
-func (a *Agent) checkNewSession(ctx context.Context, conn client.Conn) error {
+func (a *Agent) checkNewSession(ctx context.Context, conn link.Conn) error {
 	if a.clientGeneration == nil {
 		return nil
 	}

@@ -1,12 +1,12 @@
-// Package client implements the part of the agent that runs tasks on the local machine. It maintains a session with one
-// server, and connects it to the runner and to the features in features.go. See DESIGN.md for the rationale.
+// Package client builds the part of the agent that runs tasks on the local machine, and runs it. The folders below this
+// one group its packages by subject: driver, core, images, network, security, storage, workloads and operations. Each
+// only imports those before it. See DESIGN.md for the rationale.
 package client
 
 import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"slices"
 	"sync"
 
 	"github.com/hashicorp/go-hclog"
@@ -14,17 +14,13 @@ import (
 	"cube/api"
 	"cube/client/core/driverset"
 	"cube/client/core/fingerprint"
-	"cube/client/core/instance"
+	"cube/client/core/link"
 	"cube/client/core/outbox"
 	"cube/client/core/runner"
 	"cube/client/core/state"
 	"cube/client/driver"
-	"cube/client/images/artifactcache"
-	"cube/client/operations/metering"
 	"cube/client/security/memfile"
 	"cube/client/workloads/health/probe"
-	"cube/internal/lib/diskspace"
-	"cube/internal/lib/restic"
 	"cube/internal/protocol/rpc"
 )
 
@@ -36,19 +32,16 @@ type Client struct {
 	incarnation uint64        // random value that changes on every agent start
 	started     chan struct{} // see Client.Started
 
-	dir       *state.Dir // nil if Config.Ephemeral is set, as are the next two
-	save      *state.Saver
-	artifacts *artifactcache.Cache
+	dir  *state.Dir // nil if Config.Ephemeral is set, as is the next
+	save *state.Saver
 	// saved is the state loaded from disk at startup. Client.Run restores this state and then sets the field to nil.
 	saved *state.Saved
-	files *memfile.Store
-	probe func(context.Context, *api.Check, probe.Target) (failure string) // see probe.Prober
 
 	drivers *driverset.Set
 	node    *fingerprint.Node
-	link    *link
 	loop    *runner.Runner
 	runner  *runner.Handle
+	link    *link.Link
 	features
 }
 
@@ -61,48 +54,14 @@ func New(cfg Config) (*Client, error) {
 	if err := cfg.check(); err != nil {
 		return nil, err
 	}
-	cfg.Tuning = cfg.Tuning.withDefaults()
-	if cfg.Machine == nil {
-		cfg.Machine = fingerprint.ThisMachine()
-	}
-	if cfg.SpaceOf == nil {
-		cfg.SpaceOf = diskspace.Of
-	}
-	if cfg.ResticVersion == nil {
-		cfg.ResticVersion = restic.Version
-	}
-	if cfg.Logger == nil {
-		cfg.Logger = hclog.NewNullLogger()
-	}
+	cfg.setDefaults()
 	opened, err := open(&cfg)
 	if err != nil {
 		return nil, err
 	}
 	c := &Client{cfg: cfg, log: cfg.Logger, id: opened.NodeID, incarnation: rand.Uint64(), started: make(chan struct{}),
-		dir: opened.Dir, save: opened.Saver, saved: opened.Saved, files: memfile.New(opened.NodeID),
-		probe: probe.New().Probe}
-	if c.dir != nil {
-		c.artifacts = c.openArtifacts()
-	}
-	c.drivers = driverset.New(driverset.Config{Log: c.log, NewDrivers: cfg.NewDrivers, Previous: opened.Previous,
-		Owner: driver.Owner{ClusterID: c.saved.Cluster.Cluster, NodeID: c.id}})
-	c.node = fingerprint.New(fingerprint.Config{
-		Drivers: c.drivers, Log: c.log, Saver: c.save, Machine: cfg.Machine, DataDir: cfg.DataDir,
-		Devices: cfg.Devices, Volumes: cfg.Volumes, Restic: cfg.Restic, Interval: cfg.Tuning.Fingerprint,
-		Shared: cfg.Shared, ResticVersion: cfg.ResticVersion,
-		Settings: fingerprint.Settings{Meta: cfg.Meta, Reserved: cfg.Reserved, Access: cfg.Access},
-		Complete: c.completeNode, Changed: c.nodeChanged,
-	})
-	out := outbox.New()
-	c.link = newLink(c, out, c.save, c.saved.Cluster)
-	c.loop = runner.New(runner.Config{
-		NodeName: cfg.Name, Node: c.node, Drivers: c.drivers, Outbox: out, Dir: c.dir, Saver: c.save,
-		Log: c.log, Dev: cfg.Dev, Starts: cfg.Tuning.Starts,
-		DecodeJob: cfg.DecodeJob, Prepare: c.prepareStart, Start: c.startInstance, Probe: c.runCheck,
-		Resync: c.link.resync,
-	})
-	c.runner = c.loop.Handle()
-	c.link.runner = c.runner
+		dir: opened.Dir, save: opened.Saver, saved: opened.Saved}
+	c.buildCore(opened.Previous)
 	c.buildFeatures()
 	return c, nil
 }
@@ -114,9 +73,41 @@ func open(cfg *Config) (state.Opened, error) {
 	return state.Open(cfg.DataDir, state.Options{NewIdentity: cfg.NewIdentity, Dev: cfg.Dev, Log: cfg.Logger})
 }
 
-// runCheck reads c.probe at each call, because tests replace it after New.
-func (c *Client) runCheck(ctx context.Context, spec *api.Check, target probe.Target) string {
-	return c.probe(ctx, spec, target)
+// buildCore creates what all features use. Its parts call the features, but only once Run has begun.
+func (c *Client) buildCore(previous []state.PreviousIdentity) {
+	cfg := &c.cfg
+	c.drivers = driverset.New(driverset.Config{Log: c.log, NewDrivers: cfg.NewDrivers, Previous: previous,
+		Owner: driver.Owner{ClusterID: c.saved.Cluster.Cluster, NodeID: c.id}, RemoveFiles: memfile.RemoveOf})
+	forNode := fingerprint.Config{
+		Drivers: c.drivers, Log: c.log, Saver: c.save, Machine: cfg.Machine, DataDir: cfg.DataDir,
+		Devices: cfg.Devices, Restic: cfg.Restic, Interval: cfg.Tuning.Fingerprint,
+		Shared: cfg.Shared, ResticVersion: cfg.ResticVersion,
+		Settings: fingerprint.Settings{Meta: cfg.Meta, Reserved: cfg.Reserved, Access: cfg.Access},
+		Complete: c.completeNode, Changed: c.nodeChanged,
+	}
+	if cfg.Volumes != nil {
+		forNode.Volumes = cfg.Volumes
+	}
+	c.node = fingerprint.New(forNode)
+	out := outbox.New()
+	c.loop = runner.New(runner.Config{
+		NodeName: cfg.Name, Node: c.node, Drivers: c.drivers, Outbox: out, Dir: c.dir, Saver: c.save,
+		Log: c.log, Dev: cfg.Dev, Starts: cfg.Tuning.Starts, DecodeJob: cfg.DecodeJob,
+		Prepare: c.starter.Prepare, Start: c.starter.Start, Resync: func() { c.link.Resync() },
+		Probe: func(ctx context.Context, check *api.Check, address string) string {
+			return cfg.Probe(ctx, check, probe.Target{Address: address})
+		},
+	})
+	c.runner = c.loop.Handle()
+	c.link = link.New(link.Config{
+		NodeID: c.id, NodeName: cfg.Name, Incarnation: c.incarnation, Log: c.log,
+		Runner: c.runner, Node: c.node, Drivers: c.drivers, Outbox: out, Dir: c.dir, Saver: c.save,
+		Load:         func() (*api.NodeLoad, error) { return cfg.Machine.Load(cfg.DataDir) },
+		LoadInterval: cfg.Tuning.LoadInterval, Streaming: c.streaming,
+		Connect: cfg.Connect, Servers: cfg.Servers, ServersChanged: cfg.ServersChanged, Joined: cfg.Joined,
+		RestoredCluster: cfg.RestoredCluster, Edge: cfg.Edge, Tunnel: cfg.Tunnel, SetNetwork: cfg.SetNetwork,
+		AwaitRefusals: cfg.AwaitRefusals, Outcomes: cfg.Outcomes,
+	}, c.saved.Cluster)
 }
 
 // completeNode adds to the node's description what is configured or known elsewhere.
@@ -136,7 +127,7 @@ func (c *Client) completeNode(n *api.Node) {
 	n.Incarnation = c.incarnation
 	n.Installation = c.cfg.Installation
 	n.BootID = c.cfg.BootID
-	n.Network = c.link.clusterState().Network
+	n.Network = c.link.ClusterState().Network
 	if c.cfg.EdgeProcess != nil {
 		c.cfg.EdgeProcess.Fingerprint(n)
 	}
@@ -149,7 +140,7 @@ func (c *Client) completeNode(n *api.Node) {
 func (c *Client) rewriteState() {
 	c.runner.Post(func(r *runner.Loop) {
 		r.RewriteState()
-		c.link.rewrite()
+		c.link.Rewrite()
 	})
 }
 
@@ -186,7 +177,7 @@ func (c *Client) Run(ctx context.Context) (err error) {
 	if err := c.node.DetectMachine(); err != nil {
 		return err
 	}
-	c.applyNetwork()
+	c.link.ApplyNetwork()
 	if err := c.drivers.Open(); err != nil {
 		return err
 	}
@@ -198,71 +189,12 @@ func (c *Client) Run(ctx context.Context) (err error) {
 	runnerCtx, cancel := context.WithCancel(base)
 	stopRunner = cancel
 	running.Go(func() { c.loop.Run(runnerCtx, c.runnerFeatures()...) })
-	if c.drivers.Owner().ClusterID != "" { // a new node starts its drivers after its first registration
-		c.waitForDrivers(ctx, c.startDrivers())
-	}
+	c.link.AdoptInstances(ctx)
 	c.network.SyncPrograms(ctx)
 	var watching sync.WaitGroup
-	watching.Go(func() { c.node.Watch(ctx, c.upkeep, c.link.registerIfChanged) })
+	watching.Go(func() { c.node.Watch(ctx, c.upkeep, c.link.RegisterIfChanged) })
 	c.startFeatures(ctx, &watching)
-	c.link.run(ctx)
+	c.link.Run(ctx)
 	watching.Wait()
 	return nil
 }
-
-// Started returns a channel that is closed once Run has completed all startup steps that can fail.
-func (c *Client) Started() <-chan struct{} { return c.started }
-
-// NodeID returns the node's ID as 32 hexadecimal digits. The ID is stable across agent restarts.
-func (c *Client) NodeID() string { return c.id }
-
-// Incarnation returns a number that changes each time the agent starts.
-func (c *Client) Incarnation() uint64 { return c.incarnation }
-
-// Current returns the current session, or false if the client is not connected to a server. Callers may use the session
-// for their own requests.
-func (c *Client) Current() (Conn, bool) {
-	c.link.mu.Lock()
-	defer c.link.mu.Unlock()
-	return c.link.conn, c.link.conn != nil
-}
-
-// CurrentChanged returns a channel that is closed when the current session changes; see Client.Current.
-func (c *Client) CurrentChanged() <-chan struct{} { return c.link.connChanged.Wait() }
-
-// HasContainers reports whether the client may have left containers running, sandboxes, or programs with ports.
-// Call it only after Run has returned.
-func (c *Client) HasContainers() bool {
-	return !c.loop.Listed(api.DefaultDriver) || slices.ContainsFunc(c.loop.Remaining(), func(a instance.State) bool {
-		return a.Driver == api.DefaultDriver || len(a.Ports) > 0 || api.TraitsOf(a.Driver).Sandboxed
-	})
-}
-
-// FingerprintSoon makes the client check the node's description, and register it if it has changed. It doesn't block.
-func (c *Client) FingerprintSoon() { c.node.RefreshSoon() }
-
-// HasInstances is like HasContainers, but for all drivers that are installed.
-func (c *Client) HasInstances() bool {
-	if len(c.loop.Remaining()) > 0 {
-		return true
-	}
-	node := c.node.Describe()
-	if node == nil {
-		return true
-	}
-	return node.Drivers[api.DefaultDriver].Detected && c.HasContainers()
-}
-
-// InstanceMetrics measures all instances that have not ended; see metering.Service.InstanceMetrics.
-func (c *Client) InstanceMetrics(ctx context.Context) ([]metering.InstanceMetrics, error) {
-	return c.metering.InstanceMetrics(ctx)
-}
-
-// Waiting returns the instances that can't start until the node has reached a server, each with its reason.
-func (c *Client) Waiting(ctx context.Context) []string {
-	return c.runner.Waiting(ctx)
-}
-
-// StopForShutdown stops all instances as their tasks say, because the machine is going down. They start again with the
-// next agent. Call it while Run is running.
-func (c *Client) StopForShutdown(ctx context.Context) error { return c.shutdown.Run(ctx, c.runner) }

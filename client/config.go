@@ -8,11 +8,15 @@ import (
 
 	"cube/api"
 	"cube/client/core/fingerprint"
+	"cube/client/core/link"
 	"cube/client/driver"
+	"cube/client/network"
+	"cube/client/operations/doctor"
 	"cube/client/operations/logs/logship"
 	"cube/client/operations/logs/logstore"
 	"cube/client/storage/pause"
 	"cube/client/storage/volumestore"
+	"cube/client/workloads/health/probe"
 	"cube/internal/lib/diskspace"
 	"cube/internal/lib/restic"
 	"cube/internal/model"
@@ -83,7 +87,7 @@ type Config struct {
 	GuardPause func(pause.Writers) (dismiss func(), err error)
 	Restic     restic.Twin // nil except in tests
 	// Connect opens a session with the server at addr. It must return when ctx is done.
-	Connect func(ctx context.Context, addr string, h Hello) (Conn, error)
+	Connect func(ctx context.Context, addr string, h link.Hello) (link.Conn, error)
 	// Servers returns the RPC addresses of servers discovered through gossip. If there are none, the client falls back
 	// to previously used servers.
 	Servers func() []string
@@ -99,7 +103,7 @@ type Config struct {
 	// DecodeJob decodes rpc.JobSpec.Body.
 	DecodeJob func([]byte) (*api.Job, error)
 	// Edge receives routes and service endpoints. It is optional.
-	Edge Edge
+	Edge link.Edge
 	// Tunnel receives the other nodes' keys and addresses. It is optional.
 	Tunnel Tunnel
 	// SetNetwork, if set, receives the settings of the private network before any instance starts, and again after
@@ -118,8 +122,10 @@ type Config struct {
 	SpaceOf func(path string) (diskspace.Space, error)
 	// ResticVersion runs 'restic version'. The default is restic.Version.
 	ResticVersion func(program string) (string, error)
-	Tuning        Tuning
-	Logger        hclog.Logger
+	// Probe performs one health check. The default is that of a probe.Prober.
+	Probe  func(context.Context, *api.Check, probe.Target) (failure string)
+	Tuning Tuning
+	Logger hclog.Logger
 }
 
 // Finders holds optional detectors for devices and volumes. The client calls them at startup and then once per
@@ -131,37 +137,6 @@ type Finders struct {
 	Shared  func() ([]api.SharedDirectory, error) // includes the unusable ones
 }
 
-// Edge is the node's routing table. The client only relays updates between the table and the servers.
-type Edge interface {
-	// Subscription returns the routing data to request from the servers, or nil if none is needed. The channel is
-	// closed when the subscription changes for any reason other than Apply.
-	Subscription() (*rpc.Subscription, <-chan struct{})
-	// Apply merges an update into the table. If it succeeds, the next Subscription reflects the update.
-	Apply(context.Context, *rpc.RoutingUpdate) error
-}
-
-// Hello identifies the client when it opens a session.
-type Hello struct {
-	NodeID      string
-	Name        string
-	Incarnation uint64
-	ClusterID   string // empty until the node has registered for the first time
-}
-
-// Conn is a session with a single server. Its methods must be safe for concurrent use. Closing a Conn aborts all
-// in-flight calls.
-type Conn interface {
-	rpc.Dispatcher
-	rpc.ImageSource
-	// Done returns a channel that is closed when the session has ended.
-	Done() <-chan struct{}
-	// Heard returns the time at which the server last sent data.
-	Heard() time.Time
-	// Probe checks that the server is still responding and closes the session if not. It does not block.
-	Probe()
-	Close() error
-}
-
 func (c *Config) check() error {
 	switch {
 	case c.NewDrivers == nil || c.Connect == nil || c.Servers == nil || c.DecodeJob == nil:
@@ -170,6 +145,25 @@ func (c *Config) check() error {
 		return api.Errorf(api.CodeInvalid, "client configuration requires a data directory")
 	}
 	return nil
+}
+
+func (c *Config) setDefaults() {
+	c.Tuning = c.Tuning.withDefaults()
+	if c.Machine == nil {
+		c.Machine = fingerprint.ThisMachine()
+	}
+	if c.SpaceOf == nil {
+		c.SpaceOf = diskspace.Of
+	}
+	if c.ResticVersion == nil {
+		c.ResticVersion = restic.Version
+	}
+	if c.Probe == nil {
+		c.Probe = probe.New().Probe
+	}
+	if c.Logger == nil {
+		c.Logger = hclog.NewNullLogger()
+	}
 }
 
 // Tuning contains intervals and limits. Zero fields are replaced by their defaults.
@@ -205,26 +199,26 @@ func (t Tuning) withDefaults() Tuning {
 	return t
 }
 
-// SetNodeSettings replaces the node's settings. In the background, the client then detects its devices and volumes, and
-// registers again if anything has changed. Running instances are not stopped, but they are checked against the new
-// access lists the next time they start. SetNodeSettings is safe for concurrent use. The caller must not modify s
-// afterward.
-func (c *Client) SetNodeSettings(s fingerprint.Settings) { c.node.SetSettings(s) }
-
 // EdgeProcess provides information about the node's edge process; see package edge. Its methods must be safe for
 // concurrent use.
 type EdgeProcess interface {
 	// Fingerprint records the edge's ports and any errors in the node's description.
 	Fingerprint(*api.Node)
-	// UsesPort reports whether the edge accepts traffic on the given IP address and port. An empty address means any.
-	UsesPort(address string, port int, udp bool) bool
+	network.EdgePorts
 	// RequestTotals implements rpc.Worker.RequestTotals.
 	RequestTotals(ctx context.Context, services []string) (map[string]rpc.RequestTotal, error)
 }
 
-// SetLogShipping changes the receiver of instance logs; see logs.Shipping.SetTarget. It may be called before or after
-// Run.
-func (c *Client) SetLogShipping(target *logship.Target) { c.shipping.SetTarget(target) }
+// Outcomes tells what the visitors of the node's edge get. See outcome.Recorder.
+type Outcomes interface {
+	link.Outcomes
+	RequestSamples(ctx context.Context, service string) ([]model.RequestSample, error)
+}
 
-// SetLogLimits changes Config.LogLimits. It is safe for concurrent use.
-func (c *Client) SetLogLimits(l logstore.Limits) { c.logHistory.SetLimits(l) }
+// Tunnel is the node's end of the tunnel; see package tunnel. Its methods must be safe for concurrent use.
+type Tunnel interface {
+	link.Tunnel
+	doctor.Tunnel
+	// Fingerprint sets the node's Tunnel, if it has one, and the attributes that describe it.
+	Fingerprint(*api.Node)
+}

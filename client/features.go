@@ -5,13 +5,15 @@ import (
 	"path/filepath"
 	"sync"
 
+	"cube/client/core/link"
 	"cube/client/core/runner"
-	"cube/client/driver"
-	"cube/client/images/imagegc"
+	"cube/client/images"
 	"cube/client/network"
 	"cube/client/operations/diskpressure"
+	"cube/client/operations/doctor"
 	"cube/client/operations/logs"
 	"cube/client/operations/metering"
+	"cube/client/security/memfile"
 	"cube/client/security/secrets"
 	"cube/client/storage"
 	"cube/client/storage/pause"
@@ -20,52 +22,73 @@ import (
 	"cube/client/workloads/oomscore"
 	"cube/client/workloads/previewgc"
 	"cube/client/workloads/shutdown"
+	"cube/client/workloads/start"
 )
 
 // features lists the node's features. Each owns its state, and this file connects them to the runner and to each other.
 type features struct {
-	inputs     *secrets.Manager
-	relay      *secrets.Relay
-	probes     *health.Checker
-	consoles   *console.Service
-	pauses     *pause.Manager
-	storage    *storage.Service
-	network    *network.Connector
+	images  *images.Service
+	network *network.Connector
+	// security
+	files   *memfile.Store
+	secrets *secrets.Manager
+	relay   *secrets.Relay
+	// storage
+	pauses  *pause.Manager
+	storage *storage.Service
+	// workloads
+	starter  start.Starter
+	health   *health.Checker
+	consoles *console.Service
+	scores   *oomscore.Updater
+	shutdown shutdown.Stopper
+	// operations
 	logs       *logs.Reader
 	shipping   *logs.Shipping
 	logHistory *logs.History
 	metering   *metering.Service
-	images     *imagegc.Collector
 	disks      *diskpressure.Watcher
-	scores     *oomscore.Updater
-	shutdown   shutdown.Stopper
+	doctor     doctor.Collector
 }
 
 func (c *Client) buildFeatures() {
 	cfg := &c.cfg
+	c.network = network.New(network.Config{Runner: c.runner, Node: c.node, Log: c.log, Address: cfg.Address,
+		PrivateNetwork: cfg.PrivateNetwork, EdgePorts: cfg.EdgeProcess, YieldEdgePorts: cfg.YieldEdgePorts,
+		EdgeChanged: c.FingerprintSoon})
+	c.images = images.New(images.Config{Node: c.node, Drivers: c.drivers, Dir: c.dir, Log: c.log,
+		KeepImages: cfg.KeepImages, Interval: cfg.Tuning.ImageGC, Needed: c.link.NeededImages,
+		BorrowNetwork: c.network.Borrow})
+
+	c.files = memfile.New(c.id)
 	if !cfg.Ephemeral {
 		c.relay = &secrets.Relay{}
 	}
-	c.inputs = secrets.New(secrets.Config{Runner: c.runner, Node: c.node, Drivers: c.drivers, Dir: c.dir, Log: c.log,
-		Files: c.files, Fetch: c.link.fetchSecrets, RetryDelay: retryDelay, Servers: cfg.Servers, Relay: c.relay})
-	c.probes = health.New(health.Config{Node: c.node, Probe: c.runCheck, Redactor: c.inputs.Redactor,
-		SensitiveValues: c.inputs.SensitiveValues})
-	c.consoles = console.New(console.Config{Runner: c.runner, NodeName: cfg.Name})
+	c.secrets = secrets.New(secrets.Config{Runner: c.runner, Node: c.node, Drivers: c.drivers, Dir: c.dir, Log: c.log,
+		Files: c.files, Fetch: c.link.FetchSecrets, RetryDelay: link.RetryDelay, Servers: cfg.Servers, Relay: c.relay})
+
 	c.pauses = pause.New(pause.Config{Runner: c.runner, Drivers: c.drivers, Log: c.log, Guard: cfg.GuardPause})
 	c.storage = storage.New(storage.Config{Runner: c.runner, Node: c.node, NodeName: cfg.Name, Log: c.log,
-		Volumes: cfg.Volumes, HostPaths: cfg.HostPaths, Restic: cfg.Restic, Register: c.link.registerIfChanged,
-		Redactor: c.inputs.Redactor, HoldWriters: c.pauses.PauseWriters, Rehearsals: c.rehearsalsDir()})
-	c.network = network.New(network.Config{Runner: c.runner, Node: c.node, Log: c.log,
-		PrivateNetwork: cfg.PrivateNetwork, YieldEdgePorts: cfg.YieldEdgePorts, EdgeChanged: c.FingerprintSoon})
+		Volumes: cfg.Volumes, HostPaths: cfg.HostPaths, Restic: cfg.Restic, Register: c.link.RegisterIfChanged,
+		Redactor: c.secrets.Redactor, HoldWriters: c.pauses.PauseWriters, Rehearsals: c.rehearsalsDir()})
+
 	forLogs := logs.Config{Runner: c.runner, NodeName: cfg.Name, Dir: c.dir, Log: c.log}
 	c.logs = logs.NewReader(forLogs)
 	c.shipping = logs.NewShipping(forLogs, cfg.Logs)
 	c.logHistory = logs.NewHistory(forLogs, cfg.LogLimits)
 	c.metering = metering.New(metering.Config{Runner: c.runner, Log: c.log, Machine: cfg.Machine, DataDir: cfg.DataDir,
 		TakeTraffic: cfg.TakeTraffic})
-	c.images = imagegc.New(imagegc.Config{Log: c.log, Interval: cfg.Tuning.ImageGC, Needed: c.link.neededImages})
 	c.disks = diskpressure.New(diskpressure.Config{Runner: c.runner, Node: c.node, Drivers: c.drivers, Log: c.log,
 		Dir: c.dir, SpaceOf: cfg.SpaceOf, Reclaim: c.logHistory.Free})
+	c.doctor = doctor.Collector{Node: c.node, Drivers: c.drivers, Disks: c.disks, Shipping: c.shipping, Log: c.log,
+		DataDir: cfg.DataDir, Tunnel: cfg.Tunnel, MeasureHost: cfg.MeasureHost}
+
+	c.starter = start.Starter{NodeName: cfg.Name, Node: c.node, Drivers: c.drivers, Dir: c.dir, Images: c.images,
+		Network: c.network, Storage: c.storage, HostPaths: cfg.HostPaths, ImageSource: c.link.ImageSource,
+		MakeRoomForConsole: c.disks.MakeRoomForConsole}
+	c.health = health.New(health.Config{Node: c.node, Probe: cfg.Probe, Redactor: c.secrets.Redactor,
+		SensitiveValues: c.secrets.SensitiveValues})
+	c.consoles = console.New(console.Config{Runner: c.runner, NodeName: cfg.Name})
 	c.scores = oomscore.New(c.runner)
 }
 
@@ -79,8 +102,8 @@ func (c *Client) rehearsalsDir() string {
 // runnerFeatures returns the features that the runner calls, in the order in which it calls them.
 func (c *Client) runnerFeatures() []*runner.Feature {
 	return []*runner.Feature{
-		c.inputs.Feature(),
-		c.probes.Feature(),
+		c.secrets.Feature(),
+		c.health.Feature(),
 		c.consoles.Feature(),
 		c.pauses.Feature(),
 		c.storage.Feature(),
@@ -91,7 +114,7 @@ func (c *Client) runnerFeatures() []*runner.Feature {
 		c.scores.Feature(),
 		c.shutdown.Feature(),
 		network.SharingFeature(),
-		{Retained: c.releaseArtifacts},
+		c.images.Feature(),
 	}
 }
 
@@ -100,18 +123,15 @@ func (c *Client) startFeatures(ctx context.Context, running *sync.WaitGroup) {
 	if c.cfg.Ephemeral {
 		return
 	}
-	if !c.cfg.KeepImages {
-		running.Go(func() { c.images.Run(ctx, c.drivers.ImageStore) })
-		running.Go(func() { c.images.Run(ctx, func() driver.ImageStore { return c.artifacts }) })
-	}
+	running.Go(func() { c.images.Run(ctx) })
 	running.Go(func() { c.relay.Run(ctx) })
 	running.Go(func() { c.disks.Run(ctx) })
 	running.Go(func() { c.scores.Run(ctx) })
-	running.Go(func() { c.node.MeasureVolumes(ctx) })
+	running.Go(func() { c.storage.MeasureVolumes(ctx) })
 	running.Go(func() { c.metering.Record(ctx) })
-	running.Go(func() { c.logHistory.Sweep(ctx, c.link.purgedJobs) })
+	running.Go(func() { c.logHistory.Sweep(ctx, c.link.PurgedJobs) })
 	running.Go(func() { c.logHistory.Watch(ctx) })
-	previews := previewgc.Collector{Runner: c.runner, Node: c.node.Describe, Log: c.log, Purged: c.link.purgedJobs}
+	previews := previewgc.Collector{Runner: c.runner, Node: c.node.Describe, Log: c.log, Purged: c.link.PurgedJobs}
 	running.Go(func() { previews.Run(ctx) })
 }
 
@@ -124,10 +144,9 @@ func (c *Client) upkeep(ctx context.Context) {
 }
 
 // nodeChanged runs when the node's description has changed.
-func (c *Client) nodeChanged() { c.runner.Post(c.inputs.CheckTemplates) }
+func (c *Client) nodeChanged() { c.runner.Post(c.secrets.CheckTemplates) }
 
-// streaming reports whether closing the session would interrupt a command or a transfer. The node won't switch servers
-// voluntarily while this is the case.
+// streaming implements link.Config.Streaming.
 func (c *Client) streaming() bool {
 	return c.consoles.Active() || c.storage.Active()
 }

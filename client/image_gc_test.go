@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"cube/client/core/link"
 	"cube/client/driver"
 	"cube/internal/protocol/rpc"
 )
@@ -33,7 +34,7 @@ func (d oneImage) RemoveImage(context.Context, string) error {
 
 // staleConn is a session whose server refuses image queries while stale is set.
 type staleConn struct {
-	Conn
+	link.Conn
 	stale *atomic.Bool
 }
 
@@ -51,7 +52,7 @@ func TestImagesAreKeptWithoutAnswer(t *testing.T) {
 			c.NewDrivers = func(o driver.Owner) ([]driver.Driver, error) {
 				return []driver.Driver{oneImage{w.engine.Driver(o), &removed, new(atomic.Int32)}}, nil
 			}
-			c.Connect = func(ctx context.Context, addr string, h Hello) (Conn, error) {
+			c.Connect = func(ctx context.Context, addr string, h link.Hello) (link.Conn, error) {
 				if unreachable.Load() {
 					return nil, errors.New("connection refused")
 				}
@@ -81,7 +82,7 @@ func TestImagesAreKeptWithoutAnswer(t *testing.T) {
 
 // neededConn is a session whose server needs every image while needed is set.
 type neededConn struct {
-	Conn
+	link.Conn
 	needed *atomic.Bool
 }
 
@@ -100,7 +101,7 @@ func TestImagesAreRemovedEarlyFromAFullDisk(t *testing.T) {
 			c.NewDrivers = func(o driver.Owner) ([]driver.Driver, error) {
 				return []driver.Driver{oneImage{w.engine.Driver(o), &removed, &diskPercent}}, nil
 			}
-			c.Connect = func(ctx context.Context, addr string, h Hello) (Conn, error) {
+			c.Connect = func(ctx context.Context, addr string, h link.Hello) (link.Conn, error) {
 				conn, err := w.s.connect(ctx, addr, h)
 				return staleConn{neededConn{conn, &needed}, &stale}, err
 			}

@@ -10,6 +10,12 @@ import (
 	"cube/client/driver"
 )
 
+// The times that package link keeps.
+const (
+	leaderlessTimeout = 3 * time.Second
+	minSession        = 5 * time.Minute
+)
+
 func TestReconnect(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.up()
@@ -172,16 +178,6 @@ func TestMovesOnRequest(t *testing.T) {
 			t.Errorf("registered %d times with no other server available", registrations()-enrolled)
 		}
 	})
-}
-
-func TestTriesBusyLeaderLast(t *testing.T) {
-	l := &link{c: &Client{cfg: Config{Servers: func() []string { return []string{"failed", "leader", "follower"} }}},
-		avoid: "leader"}
-	for range 20 { // the list is shuffled
-		if got, want := l.candidates("failed"), []string{"follower", "leader", "failed"}; !slices.Equal(got, want) {
-			t.Fatalf("got %q, want %q", got, want)
-		}
-	}
 }
 
 func TestKeepsOnlyServer(t *testing.T) {

@@ -53,9 +53,7 @@ func TestPause(t *testing.T) {
 			c.NewDrivers = func(o driver.Owner) ([]driver.Driver, error) {
 				return []driver.Driver{pausingDriver{w.engine.Driver(o), &paused}}, nil
 			}
-		}
-		w.alter = func(c *Client) {
-			c.probe = func(ctx context.Context, _ *api.Check, _ probe.Target) string {
+			c.Probe = func(ctx context.Context, _ *api.Check, _ probe.Target) string {
 				signal.Pause(ctx, 900*time.Millisecond)
 				return strings.Repeat("timeout", count())
 			}

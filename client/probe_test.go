@@ -56,7 +56,7 @@ func (p *probeResults) count() int {
 func withProbes(t *testing.T, story func(t *testing.T, w *world, p *probeResults)) {
 	p := &probeResults{faults: map[string]string{}}
 	inWorld(t, func(t *testing.T, w *world) {
-		w.alter = func(c *Client) { c.probe = p.probe }
+		w.tune = func(c *Config) { c.Probe = p.probe }
 		w.up()
 		story(t, w, p)
 	})

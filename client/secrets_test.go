@@ -12,6 +12,7 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
+	"cube/client/core/link"
 	"cube/client/driver"
 	"cube/client/security/memfile"
 	"cube/client/workloads/health/probe"
@@ -27,16 +28,14 @@ func TestCheckOutputIsRedacted(t *testing.T) {
 				Interval: time.Second, Timeout: time.Second}}
 			j.Canonicalize()
 			w.tune = func(c *Config) {
-				c.Connect = func(ctx context.Context, addr string, h Hello) (Conn, error) {
+				c.Connect = func(ctx context.Context, addr string, h link.Hello) (link.Conn, error) {
 					conn, err := w.s.connect(ctx, addr, h)
 					return secretConn{conn, func() (*rpc.SecretAnswer, error) {
 						return &rpc.SecretAnswer{Inputs: map[string]api.Inputs{"": j.Tasks[0].Inputs()},
 							Values: map[string][]byte{"db": []byte(value), "prefix": []byte("hunter")}}, nil
 					}}, err
 				}
-			}
-			w.alter = func(c *Client) {
-				c.probe = func(ctx context.Context, spec *api.Check, target probe.Target) string {
+				c.Probe = func(ctx context.Context, spec *api.Check, target probe.Target) string {
 					target.Exec = func(_ context.Context, _ []string, out io.Writer) (int, error) {
 						_, err := io.WriteString(out, "wrong password "+value)
 						return 1, err
@@ -64,7 +63,7 @@ func TestSensitiveCheckWaitsForItsValue(t *testing.T) {
 		var away atomic.Bool
 		var probes atomic.Int32
 		w.tune = func(c *Config) {
-			c.Connect = func(ctx context.Context, addr string, h Hello) (Conn, error) {
+			c.Connect = func(ctx context.Context, addr string, h link.Hello) (link.Conn, error) {
 				conn, err := w.s.connect(ctx, addr, h)
 				return secretConn{conn, func() (*rpc.SecretAnswer, error) {
 					if away.Load() {
@@ -74,9 +73,7 @@ func TestSensitiveCheckWaitsForItsValue(t *testing.T) {
 					return &rpc.SecretAnswer{Inputs: map[string]api.Inputs{"": opened}}, nil
 				}}, err
 			}
-		}
-		w.alter = func(c *Client) {
-			c.probe = func(_ context.Context, spec *api.Check, _ probe.Target) string {
+			c.Probe = func(_ context.Context, spec *api.Check, _ probe.Target) string {
 				probes.Add(1)
 				if spec.Command[1] != "hunter2" {
 					t.Errorf("the check ran %q", spec.Command)
@@ -103,7 +100,7 @@ func TestSensitiveCheckWaitsForItsValue(t *testing.T) {
 
 // secretConn is a session whose server answers queries for secrets with a function.
 type secretConn struct {
-	Conn
+	link.Conn
 	answer func() (*rpc.SecretAnswer, error)
 }
 
@@ -118,7 +115,7 @@ func TestInstanceWaitsForSecretsOnlyOnce(t *testing.T) {
 		j.Canonicalize()
 		var available atomic.Bool
 		w.tune = func(c *Config) {
-			c.Connect = func(ctx context.Context, addr string, h Hello) (Conn, error) {
+			c.Connect = func(ctx context.Context, addr string, h link.Hello) (link.Conn, error) {
 				conn, err := w.s.connect(ctx, addr, h)
 				return secretConn{conn, func() (*rpc.SecretAnswer, error) {
 					if !available.Swap(false) {

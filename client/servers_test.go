@@ -6,11 +6,13 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"net"
 	"slices"
 	"sync"
 	"time"
 
 	"cube/api"
+	"cube/client/core/link"
 	"cube/client/core/state"
 	"cube/internal/model"
 	"cube/internal/protocol/rpc"
@@ -174,7 +176,7 @@ func (s *servers) shut(addr string) {
 
 func (s *servers) open(addr string) { s.set(func() { delete(s.down, addr) }) }
 
-func (s *servers) connect(ctx context.Context, addr string, h Hello) (Conn, error) {
+func (s *servers) connect(ctx context.Context, addr string, h link.Hello) (link.Conn, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.down[addr] {
@@ -234,7 +236,7 @@ func (c *memConn) Close() error {
 func (c *memConn) usable() error {
 	select {
 	case <-c.done:
-		return errSessionEnded
+		return net.ErrClosed
 	default:
 	}
 	return c.s.failing
@@ -312,7 +314,7 @@ func (c *memConn) Poll(ctx context.Context, r *rpc.PollRequest) (*rpc.PollAnswer
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		case <-c.done:
-			return nil, errSessionEnded
+			return nil, net.ErrClosed
 		}
 	}
 }

@@ -26,7 +26,8 @@ func StopInstances(ctx context.Context, path string, newDrivers func(driver.Owne
 	drivers, err := newDrivers(last.Owner)
 	for _, d := range drivers {
 		found, listErr := d.List(ctx)
-		err = errors.Join(err, listErr, driverset.RemoveInstances(ctx, d, last.NodeID, found), d.Close())
+		removeErr := driverset.RemoveInstances(ctx, d, last.NodeID, found, memfile.RemoveOf)
+		err = errors.Join(err, listErr, removeErr, d.Close())
 	}
 	files := memfile.New(last.NodeID)
 	for _, id := range files.Allocations() {

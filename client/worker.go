@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"cube/api"
+	"cube/client/workloads/conflicts"
 	"cube/internal/model"
 	"cube/internal/protocol/rpc"
 )
@@ -99,4 +100,36 @@ func (c *Client) BackUpVolume(ctx context.Context, o rpc.BackupOrder, repository
 // RestoreVolume implements rpc.Worker.
 func (c *Client) RestoreVolume(ctx context.Context, o rpc.RestoreOrder, repository http.Handler) error {
 	return c.storage.RestoreVolume(ctx, o, repository)
+}
+
+// RequestSamples implements rpc.Worker.
+func (c *Client) RequestSamples(ctx context.Context, service string) ([]model.RequestSample, error) {
+	if c.cfg.Outcomes == nil {
+		return nil, nil
+	}
+	return c.cfg.Outcomes.RequestSamples(ctx, service)
+}
+
+// SetEdgeMode implements rpc.Worker.
+func (c *Client) SetEdgeMode(ctx context.Context, mode api.EdgeMode) error {
+	if c.cfg.SetEdgeMode == nil {
+		return api.Errorf(api.CodeNotSupported, "node %s has no edge process", c.cfg.Name)
+	}
+	defer c.FingerprintSoon()
+	return c.cfg.SetEdgeMode(ctx, mode)
+}
+
+// LookUpTag implements rpc.Worker.
+func (c *Client) LookUpTag(ctx context.Context, q model.TagQuery) (*model.TagAnswer, error) {
+	return c.images.LookUpTag(ctx, q)
+}
+
+// FindConflicts implements rpc.Worker.
+func (c *Client) FindConflicts(ctx context.Context, q model.ConflictQuery) ([]model.Conflict, error) {
+	return conflicts.Find(ctx, c.drivers, c.cfg.EdgeProcess, q)
+}
+
+// Facts implements rpc.Worker.
+func (c *Client) Facts(ctx context.Context, r *model.FactsRequest) (*model.MachineFacts, error) {
+	return c.doctor.Facts(ctx, r), nil
 }

@@ -1,4 +1,8 @@
-// Package network sets up the firewall for instances that are not containers, and gets ports from the edge.
+// Package network gets traffic to instances. Package edge has the proxies, the name server and the firewall's rules,
+// and package tunnel connects the machines. This package joins them to the instances: it sets up the firewall for those
+// that are not containers, and settles which ports belong to the edge.
+//
+// It may import the groups driver, core and images.
 package network
 
 import (
@@ -27,7 +31,9 @@ type Config struct {
 	Runner         *runner.Handle
 	Node           *fingerprint.Node
 	Log            hclog.Logger
+	Address        string                // see api.Node
 	PrivateNetwork driver.PrivateNetwork // optional
+	EdgePorts      EdgePorts             // optional
 	// YieldEdgePorts is optional; see edge.Supervisor.Yield. If it reports a change, EdgeChanged is called.
 	YieldEdgePorts func(context.Context, []api.Port) (changed bool)
 	EdgeChanged    func()

@@ -1,10 +1,15 @@
 // Package storage creates, moves, backs up and restores volumes. It checks each step against the running instances.
-// Packages volumestore and volumetar do the work on the disk.
+// Package volumestore does the work on the disk, volumetar packs files for a move, and pause pauses the writers for a
+// backup. Start reading at service.go.
+//
+// It may import the groups driver, core, images, network and security.
 package storage
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -14,6 +19,7 @@ import (
 	"cube/client/storage/volumestore"
 	"cube/internal/lib/restic"
 	"cube/internal/lib/share"
+	"cube/internal/lib/signal"
 )
 
 // Config holds what a Service needs.
@@ -55,6 +61,20 @@ func New(cfg Config) *Service {
 func (s *Service) Feature() *runner.Feature {
 	return &runner.Feature{Stopping: s.reportAfterStop, MayStart: s.hasAllBackups,
 		Forgotten: func(_ *runner.Loop, id api.ID) { delete(s.rehearsed, id) }}
+}
+
+// sizeScan is the least time between two measurements of a volume.
+const sizeScan = 3 * time.Second
+
+// MeasureVolumes measures the volumes and tidies their trash until ctx is done. The node's fingerprint publishes the
+// results, but must not wait for them.
+func (s *Service) MeasureVolumes(ctx context.Context) {
+	for s.cfg.Volumes != nil && signal.Pause(ctx, sizeScan) {
+		s.cfg.Volumes.MeasureSizes(ctx, s.cfg.Node.Describe().Volumes)
+		if err := s.cfg.Volumes.TidyTrash(ctx); err != nil {
+			s.cfg.Log.Debug("failed to tidy the trash of volumes, will retry", "error", err)
+		}
+	}
 }
 
 // Active reports whether any transfer is in progress.

@@ -9,9 +9,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"cube/api"
 	"cube/client/core/state"
 	"cube/client/driver"
-	"cube/client/security/memfile"
 )
 
 const (
@@ -21,6 +21,9 @@ const (
 	// maxRemovals is high so that a few slow instances don't block the rest.
 	maxRemovals = 64
 )
+
+// RemoveFilesFunc removes the secret files that a node has kept for an allocation.
+type RemoveFilesFunc func(nodeID string, allocation api.ID) error
 
 // RemovePreviousInstances stops and removes any of the driver's instances that were started under a previous node
 // identity.
@@ -58,11 +61,12 @@ func (s *Set) removeInstancesOf(ctx context.Context, d driver.Driver, old state.
 			log.Warn("stopping instance started under the previous node ID", "job", in.Job, "task", in.Task)
 		}
 	}
-	return RemoveInstances(ctx, d, old.NodeID, found)
+	return RemoveInstances(ctx, d, old.NodeID, found, s.cfg.RemoveFiles)
 }
 
-// RemoveInstances stops and removes instances whose tasks are no longer known.
-func RemoveInstances(ctx context.Context, d driver.Driver, nodeID string, found []driver.Instance) error {
+// RemoveInstances stops and removes instances whose tasks are no longer known, and their secret files.
+func RemoveInstances(ctx context.Context, d driver.Driver, nodeID string, found []driver.Instance,
+	removeFiles RemoveFilesFunc) error {
 	var stops errgroup.Group
 	stops.SetLimit(maxRemovals)
 	for _, in := range found {
@@ -70,7 +74,7 @@ func RemoveInstances(ctx context.Context, d driver.Driver, nodeID string, found 
 			if _, err := d.Stop(ctx, in.Handle, "", previousKillTimeout); err != nil {
 				return err
 			}
-			return errors.Join(memfile.New(nodeID).Remove(in.Handle.Key.Allocation), d.Remove(ctx, in.Handle))
+			return errors.Join(removeFiles(nodeID, in.Handle.Key.Allocation), d.Remove(ctx, in.Handle))
 		})
 	}
 	return stops.Wait()

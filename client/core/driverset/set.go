@@ -15,10 +15,11 @@ import (
 
 // Config holds what a Set needs.
 type Config struct {
-	Log        hclog.Logger
-	Owner      driver.Owner // as of the start
-	Previous   []state.PreviousIdentity
-	NewDrivers func(driver.Owner) ([]driver.Driver, error)
+	Log         hclog.Logger
+	Owner       driver.Owner // as of the start
+	Previous    []state.PreviousIdentity
+	NewDrivers  func(driver.Owner) ([]driver.Driver, error)
+	RemoveFiles RemoveFilesFunc
 }
 
 // Set holds the node's current drivers. It is safe for concurrent use.

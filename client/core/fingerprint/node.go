@@ -16,7 +16,6 @@ import (
 	"cube/api"
 	"cube/client/core/driverset"
 	"cube/client/core/state"
-	"cube/client/storage/volumestore"
 	"cube/internal/lib/restic"
 	"cube/internal/lib/watchdog"
 )
@@ -29,7 +28,7 @@ type Config struct {
 	Machine  Machine
 	DataDir  string
 	Devices  func() ([]api.DeviceGroup, error)     // optional
-	Volumes  *volumestore.Store                    // optional
+	Volumes  Volumes                               // optional
 	Shared   func() ([]api.SharedDirectory, error) // optional
 	Restic   restic.Twin
 	Settings Settings      // as of the start
@@ -50,9 +49,8 @@ type Node struct {
 
 	// node holds the current description, which is replaced rather than modified in place.
 	node           atomic.Pointer[api.Node]
-	updatingNode   sync.Mutex // held while a new description is being built
-	findingVolumes sync.Mutex // serializes volume fingerprinting
-	volumeSizes    volumestore.Sizes
+	updatingNode   sync.Mutex    // held while a new description is being built
+	findingVolumes sync.Mutex    // serializes volume fingerprinting
 	fingerprintNow chan struct{} // wakes up Watch
 
 	mu           sync.Mutex // guards the fields below

@@ -1,16 +1,21 @@
 package fingerprint
 
 import (
-	"context"
 	"errors"
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"cube/api"
-	"cube/internal/lib/signal"
 )
+
+// Volumes is the node's store of volumes; see volumestore.Store.
+type Volumes interface {
+	Find() ([]api.NodeVolume, error)
+	FillSizes([]api.NodeVolume)
+	Missing(found []api.NodeVolume) (names []string)
+	Trash() []api.TrashedCopy
+}
 
 // foundVolumes is the result of the latest volume fingerprint.
 type foundVolumes struct {
@@ -41,7 +46,7 @@ func (n *Node) FingerprintVolumes() {
 	}
 	found.restic = n.findRestic(n.volumes.restic) // Only this function writes n.volumes.
 	found.trash = n.cfg.Volumes.Trash()
-	n.volumeSizes.Fill(found.list)
+	n.cfg.Volumes.FillSizes(found.list)
 	found.missing = n.cfg.Volumes.Missing(found.list)
 	n.mu.Lock()
 	before := n.volumes.problem
@@ -68,22 +73,5 @@ func (n *Node) FingerprintHostPaths(t *api.Task) {
 			n.RefreshSoon()
 		}
 		n.mu.Unlock()
-	}
-}
-
-// volumeSizeScan is the least time between two measurements of a volume.
-const volumeSizeScan = 3 * time.Second
-
-// MeasureVolumes measures the volumes and tidies their trash until ctx is done. Watch publishes the results, but
-// must not wait for them.
-func (n *Node) MeasureVolumes(ctx context.Context) {
-	for signal.Pause(ctx, volumeSizeScan) {
-		n.volumeSizes.Measure(ctx, n.Describe().Volumes)
-		if n.cfg.Volumes == nil {
-			continue
-		}
-		if err := n.cfg.Volumes.TidyTrash(ctx); err != nil {
-			n.cfg.Log.Debug("failed to tidy the trash of volumes, will retry", "error", err)
-		}
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"cube/client/core/instance"
 	"cube/client/core/state"
 	"cube/client/driver"
-	"cube/client/workloads/health/probe"
 	"cube/internal/lib/signal"
 	"cube/internal/lib/watchdog"
 )
@@ -174,8 +173,8 @@ func (r *Handle) acceptsConnections(ports []api.PortBinding) bool {
 	ctx, cancel := watchdog.WithTimeout(r.calls, outageInterval/2)
 	defer cancel()
 	return slices.ContainsFunc(ports, func(p api.PortBinding) bool {
-		target := probe.Target{Address: net.JoinHostPort(r.cfg.Node.Describe().PortAddress(), strconv.Itoa(p.Host))}
-		return r.cfg.Probe(ctx, &api.Check{Type: api.CheckTCP}, target) == "" && ctx.Err() == nil
+		address := net.JoinHostPort(r.cfg.Node.Describe().PortAddress(), strconv.Itoa(p.Host))
+		return r.cfg.Probe(ctx, &api.Check{Type: api.CheckTCP}, address) == "" && ctx.Err() == nil
 	})
 }
 

@@ -20,7 +20,6 @@ import (
 	"cube/client/core/outbox"
 	"cube/client/core/state"
 	"cube/client/driver"
-	"cube/client/workloads/health/probe"
 )
 
 // Config holds what a Runner needs. DecodeJob and Resync are called on its goroutine, so they must not block.
@@ -41,8 +40,8 @@ type Config struct {
 	Prepare func(context.Context, *launch.Request) (*driver.Config, error)
 	// Start calls the driver.
 	Start func(context.Context, *launch.Request, *driver.Config) (driver.Handle, time.Time, error)
-	// Probe looks for an instance whose engine is down; see probe.Prober.
-	Probe func(context.Context, *api.Check, probe.Target) (failure string)
+	// Probe looks for an instance whose engine is down.
+	Probe func(_ context.Context, _ *api.Check, address string) (failure string)
 	// Resync makes the node register and fetch all assignments again.
 	Resync func()
 }

@@ -172,14 +172,14 @@ func (t *Tunnel) NodeRemoved() {
 	})
 }
 
-// PeersVersion implements client.Tunnel.
+// PeersVersion implements link.Tunnel.
 func (t *Tunnel) PeersVersion() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.saved.Version
 }
 
-// ApplyPeers implements client.Tunnel.
+// ApplyPeers implements link.Tunnel.
 func (t *Tunnel) ApplyPeers(u *rpc.PeersUpdate) (err error) {
 	t.change(func() {
 		peers := map[netip.Addr]rpc.TunnelPeer{}

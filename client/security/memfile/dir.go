@@ -252,3 +252,6 @@ func (d *Dir) FlushSignals(send func(signal string) error) error {
 	}
 	return nil
 }
+
+// RemoveOf is like Store.Remove, for a node that has no Store in this process.
+func RemoveOf(nodeID string, allocation api.ID) error { return New(nodeID).Remove(allocation) }

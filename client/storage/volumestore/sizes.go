@@ -38,8 +38,8 @@ type measurement struct {
 	due            time.Time
 }
 
-// Fill sets the Size field of each volume, and forgets all other volumes.
-func (s *Sizes) Fill(volumes []api.NodeVolume) {
+// FillSizes sets the Size field of each volume, and forgets all other volumes.
+func (s *Sizes) FillSizes(volumes []api.NodeVolume) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	known := map[volumeID]measurement{}
@@ -52,8 +52,8 @@ func (s *Sizes) Fill(volumes []api.NodeVolume) {
 	s.known = known
 }
 
-// Measure measures those of the volumes that Fill has seen and that are due.
-func (s *Sizes) Measure(ctx context.Context, volumes []api.NodeVolume) {
+// MeasureSizes measures those of the volumes that FillSizes has seen and that are due.
+func (s *Sizes) MeasureSizes(ctx context.Context, volumes []api.NodeVolume) {
 	for i := range volumes {
 		id := idOf(&volumes[i])
 		s.mu.Lock()
@@ -62,12 +62,12 @@ func (s *Sizes) Measure(ctx context.Context, volumes []api.NodeVolume) {
 		start := time.Now()
 		if ok && !start.Before(m.due) {
 			size := sizeOf(ctx, volumes[i].Path)
-			s.record(id, size, time.Since(start))
+			s.note(id, size, time.Since(start))
 		}
 	}
 }
 
-func (s *Sizes) record(id volumeID, size int64, took time.Duration) {
+func (s *Sizes) note(id volumeID, size int64, took time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	m, now := s.known[id], time.Now()

@@ -24,9 +24,9 @@ func TestSizesOnlyCountTheVolume(t *testing.T) {
 	var s Sizes
 	volumes := []api.NodeVolume{{Name: "db", Path: filepath.Join(outside, "in")},
 		{Name: "proc", Path: dir, System: true}}
-	s.Fill(volumes)
-	s.Measure(t.Context(), volumes)
-	s.Fill(volumes)
+	s.FillSizes(volumes)
+	s.MeasureSizes(t.Context(), volumes)
+	s.FillSizes(volumes)
 	if volumes[0].Size>>20 != 1 || volumes[1].Size != 0 {
 		t.Errorf("got %+v, want 1 MiB and no size", volumes)
 	}
@@ -36,11 +36,11 @@ func TestSizesOfABusySpoolAreRarelyReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s Sizes
 		volumes := []api.NodeVolume{{Name: "spool"}}
-		s.Fill(volumes)
+		s.FillSizes(volumes)
 		reports := func(size int64) bool {
 			before := volumes[0].Size
-			s.record(idOf(&volumes[0]), size, 0)
-			s.Fill(volumes)
+			s.note(idOf(&volumes[0]), size, 0)
+			s.FillSizes(volumes)
 			return volumes[0].Size != before
 		}
 		if !reports(100<<20) || reports(101<<20) || reports(0) {

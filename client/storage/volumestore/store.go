@@ -37,6 +37,7 @@ const withdrawTime = 30 * time.Second
 //
 // A volume exists if its JSON file exists. A Store must be created with New and is safe for concurrent use.
 type Store struct {
+	Sizes
 	dir     string
 	guard   *Guard
 	seeding share.Pool // one unit for each volume

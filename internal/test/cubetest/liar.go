@@ -18,7 +18,7 @@ import (
 	"cube/agent"
 	"cube/agent/join"
 	"cube/api"
-	"cube/client"
+	"cube/client/core/link"
 	"cube/internal/model"
 	"cube/internal/protocol/identity"
 	"cube/internal/protocol/rpc"
@@ -39,7 +39,7 @@ type Liar struct {
 
 	cluster   *Cluster
 	connector *agent.Connector
-	conn      client.Conn // nil before the first lie
+	conn      link.Conn // nil before the first lie
 }
 
 // AddLiar lets a liar join the cluster, which needs a leader. It becomes a node with its first lie.
@@ -78,7 +78,7 @@ func (l *Liar) Lie(r *rand.Rand) {
 	defer cancel()
 	l.connector.Worker = func() http.Handler { return forgedAnswers(seed) }
 	conn, err := l.connector.Connect(ctx, oneOf(f, l.cluster.Servers...).IP+":5556",
-		client.Hello{NodeID: l.ID, Name: LiarName, Incarnation: 1})
+		link.Hello{NodeID: l.ID, Name: LiarName, Incarnation: 1})
 	if err != nil {
 		return
 	}

@@ -18,7 +18,7 @@ func TestAttackRemovedVolume(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c, outer := New(t, 1, 1), t.TempDir()
 		n := c.Clients[0]
-		restartWith := func(volumes ...volume.Block) {
+		restartWith := func(volumes ...volumestore.Block) {
 			n.check(n.Stop())
 			n.cfg.Client.Volumes = volumes
 			n.Start()

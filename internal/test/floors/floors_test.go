@@ -63,30 +63,36 @@ func TestImports(t *testing.T) {
 	}
 }
 
-// serverGroups lists the folders of agent/server. The packages of each may import those of the folders before it.
-var serverGroups = []string{"core", "images", "machines", "network", "security", "storage", "workloads", "operations"}
+// groups lists the folders of the server and of the client. The packages of each may import those of the folders before
+// it.
+var groups = map[string][]string{
+	"agent/server/": {"core", "images", "machines", "network", "security", "storage", "workloads", "operations"},
+	"client/":       {"driver", "core", "images", "network", "security", "storage", "workloads", "operations"},
+}
 
-// TestServerGroups checks that each of the server's packages is in a group, and that imports go in one direction.
-func TestServerGroups(t *testing.T) {
-	groupOf := func(pkg string) (group string, ok bool) {
-		below, ok := strings.CutPrefix(pkg, "agent/server/")
-		group, _, _ = strings.Cut(below, "/")
-		return group, ok
-	}
-	for _, s := range tree(t) {
-		group, ok := groupOf(s.pkg)
-		if !ok || s.test || group == "clustertest" {
-			continue
+// TestGroups checks that each package of the server and the client is in a group, and that imports go in one direction.
+func TestGroups(t *testing.T) {
+	for parent, order := range groups {
+		groupOf := func(pkg string) (group string, ok bool) {
+			below, ok := strings.CutPrefix(pkg, parent)
+			group, _, _ = strings.Cut(below, "/")
+			return group, ok
 		}
-		rank := slices.Index(serverGroups, group)
-		if rank < 0 {
-			t.Errorf("%s: move this package into one of the groups %v", s.path, serverGroups)
-			continue
-		}
-		for _, path := range s.imports {
-			imported, ok := groupOf(strings.TrimPrefix(path, "cube/"))
-			if ok && slices.Index(serverGroups, imported) > rank {
-				t.Errorf("%s may not import %s, only the groups %v", s.path, path, serverGroups[:rank+1])
+		for _, s := range tree(t) {
+			group, ok := groupOf(s.pkg)
+			if !ok || s.test || group == "clustertest" {
+				continue
+			}
+			rank := slices.Index(order, group)
+			if rank < 0 {
+				t.Errorf("%s: move this package into one of the groups %v", s.path, order)
+				continue
+			}
+			for _, path := range s.imports {
+				imported, ok := groupOf(strings.TrimPrefix(path, "cube/"))
+				if ok && slices.Index(order, imported) > rank {
+					t.Errorf("%s may not import %s, only the groups %v", s.path, path, order[:rank+1])
+				}
 			}
 		}
 	}

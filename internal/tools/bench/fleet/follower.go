@@ -10,6 +10,7 @@ import (
 
 	"cube/api"
 	"cube/client"
+	"cube/client/core/link"
 	"cube/internal/protocol/rpc"
 )
 
@@ -79,7 +80,7 @@ func (fs *followers) attach(cfg *client.Config, following *Following, i int) {
 	fs.all = append(fs.all, f)
 	cfg.Edge, cfg.EdgeProcess = f, f
 	connect := cfg.Connect
-	cfg.Connect = func(ctx context.Context, addr string, h client.Hello) (client.Conn, error) {
+	cfg.Connect = func(ctx context.Context, addr string, h link.Hello) (link.Conn, error) {
 		conn, err := connect(ctx, addr, h)
 		return reportTimer{conn, fs}, err
 	}
@@ -153,7 +154,7 @@ func (f *follower) Apply(_ context.Context, u *rpc.RoutingUpdate) error {
 
 // reportTimer records when instances are reported as healthy, and counts calls.
 type reportTimer struct {
-	client.Conn
+	link.Conn
 	*followers
 }
 

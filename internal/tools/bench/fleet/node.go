@@ -22,6 +22,7 @@ import (
 	"cube/api"
 	"cube/client"
 	"cube/client/core/fingerprint"
+	"cube/client/core/link"
 	"cube/client/driver"
 	"cube/client/driver/fake"
 	"cube/internal/lib/signal"
@@ -139,8 +140,8 @@ func (n *nodes) node(ctx context.Context, i int, connector *agent.Connector) (*c
 
 // withCheckIns returns a client.Config.Connect whose sessions report generations like an agent's, but without a disk.
 func (n *nodes) withCheckIns(lifetime context.Context, connector *agent.Connector,
-	address netip.Addr) func(context.Context, string, client.Hello) (client.Conn, error) {
-	return func(ctx context.Context, addr string, h client.Hello) (client.Conn, error) {
+	address netip.Addr) func(context.Context, string, link.Hello) (link.Conn, error) {
+	return func(ctx context.Context, addr string, h link.Hello) (link.Conn, error) {
 		conn, err := connector.Connect(ctx, addr, h)
 		if err != nil {
 			return nil, err

@@ -1,4 +1,4 @@
-package client
+package link
 
 import (
 	"context"
@@ -10,10 +10,13 @@ import (
 	"cube/internal/protocol/rpc"
 )
 
-// imageSource lets a driver download an allocation's images from whichever server the node is connected to. It
-// implements driver.ImageSource.
+// ImageSource lets a driver download an allocation's images from whichever server the node is connected to.
+func (l *Link) ImageSource(allocation api.ID, progress driver.Progress) driver.ImageSource {
+	return imageSource{l, allocation, progress}
+}
+
 type imageSource struct {
-	c          *Client
+	link       *Link
 	allocation api.ID
 	progress   driver.Progress
 }
@@ -36,8 +39,8 @@ func awaitImage[T any](ctx context.Context, s imageSource, image string,
 	request func(Conn, rpc.ImageRequest) (T, error)) (answer T, err error) {
 	for failures := 0; ; failures++ {
 		err = errNotConnected
-		if conn, ok := s.c.Current(); ok {
-			l := s.c.link
+		l := s.link
+		if conn, ok := l.Current(); ok {
 			l.mu.Lock()
 			r := rpc.ImageRequest{Allocation: s.allocation, Image: image, Index: max(l.cluster.Index, l.pollIndex)}
 			l.mu.Unlock()
@@ -47,7 +50,7 @@ func awaitImage[T any](ctx context.Context, s imageSource, image string,
 			}
 		}
 		s.progress("waiting for the image: " + err.Error())
-		if !signal.Pause(ctx, retryDelay(failures)) {
+		if !signal.Pause(ctx, RetryDelay(failures)) {
 			return answer, ctx.Err()
 		}
 	}

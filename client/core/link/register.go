@@ -1,4 +1,4 @@
-package client
+package link
 
 import (
 	"context"
@@ -39,8 +39,8 @@ func (s *session) register(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	cluster, node := s.clusterState(), s.c.node.Describe()
-	s.out.SetReady(false)
+	cluster, node := s.ClusterState(), s.cfg.Node.Describe()
+	s.cfg.Outbox.SetReady(false)
 	resp, err := s.sendRegistration(ctx, cluster, node, items)
 	if err != nil {
 		return err
@@ -48,7 +48,7 @@ func (s *session) register(ctx context.Context) error {
 	restored := cluster.Cluster != "" && resp.Epoch != cluster.Epoch
 	s.updateClusterState(func(c *state.Cluster) {
 		c.Cluster = resp.ClusterID
-		c.DataDir = s.c.dir.RealPath()
+		c.DataDir = s.cfg.Dir.RealPath()
 		c.Epoch = resp.Epoch
 		c.Index = resp.Index
 		c.Network = resp.Network
@@ -56,7 +56,7 @@ func (s *session) register(ctx context.Context) error {
 			c.Servers = resp.Servers
 		}
 	})
-	s.c.applyNetwork()
+	s.ApplyNetwork()
 	s.mu.Lock()
 	if restored {
 		s.log.Warn("cluster state was restored from a snapshot", "epoch", resp.Epoch)
@@ -69,7 +69,7 @@ func (s *session) register(ctx context.Context) error {
 	s.avoid = resp.Avoid
 	s.mu.Unlock()
 	s.reconnected()
-	if s.c.drivers.Owner().ClusterID == "" {
+	if s.cfg.Drivers.Owner().ClusterID == "" {
 		items, err = s.joinCluster(ctx, resp.ClusterID)
 		if err != nil {
 			return err
@@ -130,11 +130,11 @@ func (s *session) sendRegistration(
 // joinCluster creates the drivers for the cluster that the node has just joined. The returned inventory includes the
 // instances listed by those drivers.
 func (s *session) joinCluster(ctx context.Context, clusterID string) ([]rpc.InventoryItem, error) {
-	answered, err := s.c.joinCluster(clusterID)
+	answered, err := s.openDrivers(clusterID)
 	if err != nil {
 		return nil, err
 	}
-	s.c.waitForDrivers(ctx, answered)
+	waitForDrivers(ctx, answered)
 	return s.inventory(ctx)
 }
 
@@ -143,8 +143,8 @@ func (s *session) inventory(ctx context.Context) (items []rpc.InventoryItem, err
 	return items, err
 }
 
-// registerIfChanged triggers re-registration if the node's description has changed.
-func (l *link) registerIfChanged(node *api.Node) {
+// RegisterIfChanged triggers re-registration if the node's description has changed.
+func (l *Link) RegisterIfChanged(node *api.Node) {
 	l.mu.Lock()
 	changed := l.registered && node != l.pendingNode && !reflect.DeepEqual(l.registeredNode, node)
 	if changed {
@@ -162,11 +162,11 @@ func (l *link) registerIfChanged(node *api.Node) {
 //
 // A node that still has instances stays where it is. Switching would mean stopping them, and the operator may have
 // restored the wrong backup. This method must only be called between sessions.
-func (l *link) switchToRestoredCluster(ctx context.Context) {
-	if l.c.cfg.RestoredCluster == nil {
+func (l *Link) switchToRestoredCluster(ctx context.Context) {
+	if l.cfg.RestoredCluster == nil {
 		return
 	}
-	old, restored := l.clusterState().Cluster, l.c.cfg.RestoredCluster()
+	old, restored := l.ClusterState().Cluster, l.cfg.RestoredCluster()
 	if old == "" || restored == "" || restored == old {
 		return
 	}
@@ -176,9 +176,23 @@ func (l *link) switchToRestoredCluster(ctx context.Context) {
 		return
 	}
 	l.log.Info("joining the restored cluster of this agent's server", "from", old, "to", restored)
-	l.c.drivers.SetCluster("")
+	l.cfg.Drivers.SetCluster("")
 	l.mu.Lock()
 	l.pollIndex, l.registered, l.tableCurrent = 0, false, false
 	l.mu.Unlock()
 	l.updateClusterState(func(c *state.Cluster) { *c = state.Cluster{Servers: c.Servers} })
+}
+
+// ApplyNetwork passes on the saved settings of the private network. A node has none until it has joined a cluster.
+func (l *Link) ApplyNetwork() {
+	cluster := l.ClusterState()
+	if cluster.Cluster == "" {
+		return
+	}
+	if l.cfg.SetNetwork != nil {
+		l.cfg.SetNetwork(cluster.Network)
+	}
+	if node := l.cfg.Node.Describe(); node != nil && node.Network != cluster.Network {
+		l.cfg.Node.Update()
+	}
 }

@@ -1,4 +1,4 @@
-package client
+package link
 
 import (
 	"time"
@@ -13,8 +13,8 @@ import (
 
 // startDisconnected marks the node as disconnected when the agent starts. If the node was already disconnected before
 // the restart, the original disconnect time is kept.
-func (l *link) startDisconnected(now time.Time) {
-	since := l.clusterState().DisconnectedSince
+func (l *Link) startDisconnected(now time.Time) {
+	since := l.ClusterState().DisconnectedSince
 	if since.IsZero() || since.After(now) {
 		since = now
 	}
@@ -23,7 +23,7 @@ func (l *link) startDisconnected(now time.Time) {
 
 // disconnected marks the node as disconnected as of the given time. It is a no-op if the node is already disconnected.
 // The time is persisted in state.db to survive agent restarts.
-func (l *link) disconnected(since time.Time) {
+func (l *Link) disconnected(since time.Time) {
 	l.mu.Lock()
 	first := l.disconnectedSince.IsZero()
 	if first {
@@ -37,7 +37,7 @@ func (l *link) disconnected(since time.Time) {
 }
 
 // reconnected records that the node has reached a server that has a leader.
-func (l *link) reconnected() {
+func (l *Link) reconnected() {
 	l.mu.Lock()
 	first := !l.disconnectedSince.IsZero()
 	l.disconnectedSince = time.Time{}

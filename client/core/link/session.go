@@ -1,4 +1,4 @@
-package client
+package link
 
 import (
 	"context"
@@ -27,7 +27,7 @@ const (
 
 // session is a connection to one server.
 type session struct {
-	*link
+	*Link
 	conn Conn
 	addr string
 	// stayUntil is the earliest time at which the node may rebalance to another server. It is only accessed by poll.
@@ -41,7 +41,7 @@ var errSessionEnded = errors.New("the session ended")
 
 // run serves the session until it ends or the client needs to switch servers.
 func (s *session) run(ctx context.Context) error {
-	if s.c.cfg.Edge == nil {
+	if s.cfg.Edge == nil {
 		return s.work(ctx)
 	}
 	g, ctx := errgroup.WithContext(ctx)
@@ -63,14 +63,14 @@ func (s *session) work(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return s.poll(ctx) })
 	g.Go(func() error { return s.report(ctx) })
-	if s.c.cfg.AwaitRefusals != nil {
+	if s.cfg.AwaitRefusals != nil {
 		g.Go(func() error { return s.reportRefusals(ctx) })
 	}
-	if s.c.cfg.Outcomes != nil {
+	if s.cfg.Outcomes != nil {
 		g.Go(func() error { return s.reportRoutes(ctx) })
 	}
 	g.Go(func() error { return s.monitor(ctx) })
-	if s.c.node.Describe().Tunnel != (api.NodeTunnel{}) {
+	if s.cfg.Node.Describe().Tunnel != (api.NodeTunnel{}) {
 		g.Go(func() error { return s.followPeers(ctx) })
 	}
 	return g.Wait()
@@ -79,7 +79,7 @@ func (s *session) work(ctx context.Context) error {
 // monitor re-registers the node on request. It also pings the server if the server drops out of the gossip pool.
 func (s *session) monitor(ctx context.Context) error {
 	serversChanged := func() <-chan struct{} { return nil }
-	if f := s.c.cfg.ServersChanged; f != nil {
+	if f := s.cfg.ServersChanged; f != nil {
 		serversChanged = f
 	}
 	changed := serversChanged()
@@ -98,7 +98,7 @@ func (s *session) monitor(ctx context.Context) error {
 			changed, check = nil, time.After(gossipDelay)
 		case <-check:
 			changed, check = serversChanged(), nil
-			if !slices.Contains(s.c.cfg.Servers(), s.addr) {
+			if !slices.Contains(s.cfg.Servers(), s.addr) {
 				s.conn.Probe()
 			}
 		}
@@ -155,7 +155,7 @@ func (r *retrier) wait(ctx context.Context, s *session, err error) error {
 			s.registerAgain()
 		}
 	}
-	t := time.NewTimer(retryDelay(r.failures))
+	t := time.NewTimer(RetryDelay(r.failures))
 	defer t.Stop()
 	r.failures++
 	select {

@@ -1,4 +1,4 @@
-package client
+package link
 
 import (
 	"context"
@@ -13,9 +13,9 @@ import (
 func (s *session) reportRefusals(ctx context.Context) error {
 	for {
 		pause := time.Second
-		if list, err := s.c.cfg.AwaitRefusals(ctx); err == nil && len(list) > 0 {
+		if list, err := s.cfg.AwaitRefusals(ctx); err == nil && len(list) > 0 {
 			call, cancel := context.WithTimeout(ctx, callTimeout)
-			answer, err := s.conn.ReportRefusals(call, &rpc.RefusalReport{Node: s.c.id, Refusals: list})
+			answer, err := s.conn.ReportRefusals(call, &rpc.RefusalReport{Node: s.cfg.NodeID, Refusals: list})
 			cancel()
 			if err == nil {
 				pause = answer.Spacing

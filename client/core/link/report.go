@@ -1,4 +1,4 @@
-package client
+package link
 
 import (
 	"context"
@@ -14,10 +14,10 @@ import (
 // interval between reports.
 func (s *session) report(ctx context.Context) error {
 	var r retrier
-	last, loadInterval := time.Now(), s.c.cfg.Tuning.LoadInterval
+	last, loadInterval := time.Now(), s.cfg.LoadInterval
 	for {
 		now := time.Now()
-		at := s.out.Due(now)
+		at := s.cfg.Outbox.Due(now)
 		if at.IsZero() { // No status is waiting.
 			at = now.Add(time.Hour)
 			if loadInterval > 0 {
@@ -25,7 +25,7 @@ func (s *session) report(ctx context.Context) error {
 			}
 		}
 		if at.After(now) {
-			if !signal.Wait(ctx, s.out.Woken(), at) {
+			if !signal.Wait(ctx, s.cfg.Outbox.Woken(), at) {
 				return ctx.Err()
 			}
 			continue
@@ -40,22 +40,22 @@ func (s *session) report(ctx context.Context) error {
 		}
 		r = retrier{}
 		s.latency.Store(int64(time.Since(now)))
-		s.out.SetSpacing(now, resp.Spacing)
+		s.cfg.Outbox.SetSpacing(now, resp.Spacing)
 		if loadInterval > 0 {
-			loadInterval = max(s.c.cfg.Tuning.LoadInterval, resp.LoadEvery)
+			loadInterval = max(s.cfg.LoadInterval, resp.LoadEvery)
 		}
 	}
 }
 
 func (s *session) reportOnce(ctx context.Context) (*rpc.ReportAnswer, error) {
-	c := s.out.Take()
+	c := s.cfg.Outbox.Take()
 	call, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	defer s.probeIfSlow()()
 	resp, err := s.conn.Report(call, &rpc.Report{
-		Node: s.c.id, Incarnation: s.c.incarnation, Ready: c.Ready, Statuses: c.Statuses, Load: s.c.load()})
+		Node: s.cfg.NodeID, Incarnation: s.cfg.Incarnation, Ready: c.Ready, Statuses: c.Statuses, Load: s.load()})
 	if err != nil {
-		s.out.PutBack(c)
+		s.cfg.Outbox.PutBack(c)
 		return nil, err
 	}
 	if len(c.Statuses) > 0 || c.Ready {
@@ -67,10 +67,10 @@ func (s *session) reportOnce(ctx context.Context) (*rpc.ReportAnswer, error) {
 }
 
 // load measures the node's load. It returns nil if the measurement fails.
-func (c *Client) load() *api.NodeLoad {
-	load, err := c.cfg.Machine.Load(c.cfg.DataDir)
+func (l *Link) load() *api.NodeLoad {
+	load, err := l.cfg.Load()
 	if err != nil {
-		c.log.Debug("failed to measure node load", "error", err)
+		l.log.Debug("failed to measure node load", "error", err)
 		return nil
 	}
 	return load

@@ -1,4 +1,5 @@
-package client
+// Package conflicts finds out whether the ports, networks and container names that a job wants are free on the node.
+package conflicts
 
 import (
 	"context"
@@ -6,12 +7,15 @@ import (
 	"strconv"
 
 	"cube/api"
+	"cube/client/core/driverset"
+	"cube/client/network"
 	"cube/internal/model"
 )
 
-// FindConflicts implements rpc.Worker.
-func (c *Client) FindConflicts(ctx context.Context, q model.ConflictQuery) ([]model.Conflict, error) {
-	finder := c.drivers.ConflictFinder(q.Driver)
+// Find returns what is taken. edge is nil if the node has no edge process.
+func Find(ctx context.Context, drivers *driverset.Set, edge network.EdgePorts, q model.ConflictQuery,
+) ([]model.Conflict, error) {
+	finder := drivers.ConflictFinder(q.Driver)
 	if finder == nil {
 		return nil, api.Errorf(api.CodeNotSupported, "driver %s cannot look for conflicts", q.Driver)
 	}
@@ -21,7 +25,7 @@ func (c *Client) FindConflicts(ctx context.Context, q model.ConflictQuery) ([]mo
 	}
 	var kept []model.Conflict
 	for _, conflict := range found {
-		if port, ok := c.edgePortIn(q, conflict); ok {
+		if port, ok := edgePortIn(edge, q, conflict); ok {
 			if slices.Contains(q.Ports[conflict.Index].WebPorts(""), port) {
 				continue // The edge gives these to a task. If routes need them, the servers know.
 			}
@@ -33,12 +37,12 @@ func (c *Client) FindConflicts(ctx context.Context, q model.ConflictQuery) ([]mo
 }
 
 // edgePortIn returns the port of a conflict if the program that has it is the edge.
-func (c *Client) edgePortIn(q model.ConflictQuery, conflict model.Conflict) (port int, ok bool) {
+func edgePortIn(edge network.EdgePorts, q model.ConflictQuery, conflict model.Conflict) (port int, ok bool) {
 	holderUnknown := conflict.Kind == model.ConflictPort && conflict.Holder == ""
-	if !holderUnknown || c.cfg.EdgeProcess == nil {
+	if !holderUnknown || edge == nil {
 		return 0, false
 	}
 	p := q.Ports[conflict.Index]
 	port, err := strconv.Atoi(conflict.Subject)
-	return port, err == nil && c.cfg.EdgeProcess.UsesPort(p.Address, port, p.UDP())
+	return port, err == nil && edge.UsesPort(p.Address, port, p.UDP())
 }

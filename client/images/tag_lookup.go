@@ -1,4 +1,4 @@
-package client
+package images
 
 import (
 	"context"
@@ -9,14 +9,14 @@ import (
 	"cube/internal/model"
 )
 
-// LookUpTag implements rpc.Worker. It applies the access rules for a pull, so that a plan can only look up images that
-// its job could use.
-func (c *Client) LookUpTag(ctx context.Context, q model.TagQuery) (answer *model.TagAnswer, err error) {
-	access, namespace := c.node.Settings().Access, api.NamespaceOf(q.Job)
+// LookUpTag asks a registry or the engine about an image. It applies the access rules for a pull, so that a plan can
+// only look up images that its job could use.
+func (s *Service) LookUpTag(ctx context.Context, q model.TagQuery) (answer *model.TagAnswer, err error) {
+	access, namespace := s.cfg.Node.Settings().Access, api.NamespaceOf(q.Job)
 	if !access.AllowsImage(namespace, q.NoHost, q.Image) {
 		return nil, api.Errorf(api.CodeInvalid, "namespace %s may not use image %s", namespace, q.Image)
 	}
-	resolver := c.drivers.TagResolver(q.Driver)
+	resolver := s.cfg.Drivers.TagResolver(q.Driver)
 	if resolver == nil {
 		return nil, api.Errorf(api.CodeNotSupported, "driver %s uses no registries", q.Driver)
 	}

@@ -1,4 +1,4 @@
-package client
+package link
 
 import (
 	"context"
@@ -44,8 +44,8 @@ func (s *session) pollOnce(ctx context.Context) (changed bool, err error) {
 	s.cancelPoll = func() { resynced = true; cancel() }
 	s.mu.Unlock()
 	resp, err := s.conn.Poll(call, &rpc.PollRequest{
-		Node: s.c.id, Incarnation: s.c.incarnation, Epoch: epoch, Index: from, Next: next, Seen: seen,
-		Load: s.c.load()})
+		Node: s.cfg.NodeID, Incarnation: s.cfg.Incarnation, Epoch: epoch, Index: from, Next: next, Seen: seen,
+		Load: s.load()})
 	s.mu.Lock()
 	s.cancelPoll = nil
 	s.mu.Unlock()

@@ -1,4 +1,4 @@
-package client
+package start
 
 import (
 	"testing"
@@ -14,9 +14,9 @@ import (
 func TestAttackForbiddenAssignment(t *testing.T) {
 	node := &api.Node{Volumes: []api.NodeVolume{{Name: "db"}}}
 	task := &api.Task{Volumes: []api.VolumeRequest{{Source: "db"}}}
-	c := &Client{node: fingerprint.New(fingerprint.Config{})}
+	s := &Starter{Node: fingerprint.New(fingerprint.Config{})}
 	for job, allowed := range map[string]bool{"web": true, "shop:web": false} {
-		if err := c.enforceAccess("raw_exec", &driver.Config{Job: job}); (err == nil) != allowed {
+		if err := s.enforceAccess("raw_exec", &driver.Config{Job: job}); (err == nil) != allowed {
 			t.Errorf("raw_exec for %s: %v", job, err)
 		}
 		a := &instance.State{}

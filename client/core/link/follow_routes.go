@@ -1,4 +1,4 @@
-package client
+package link
 
 import (
 	"context"
@@ -48,7 +48,7 @@ func (s *session) follow(ctx context.Context) error {
 
 // followOnce sends a single Follow request. It returns when it has applied an update or the subscription has changed.
 func (s *session) followOnce(ctx context.Context) error {
-	sub, changed := s.c.cfg.Edge.Subscription()
+	sub, changed := s.cfg.Edge.Subscription()
 	subscribed := sub != nil && (sub.Edge || len(sub.Names) > 0)
 	if !subscribed {
 		signal.Wait(ctx, changed, time.Time{})
@@ -71,7 +71,7 @@ func (s *session) followOnce(ctx context.Context) error {
 		}
 		return err
 	}
-	if err := s.c.cfg.Edge.Apply(ctx, u); err != nil {
+	if err := s.cfg.Edge.Apply(ctx, u); err != nil {
 		return err
 	}
 	s.mu.Lock()
@@ -84,7 +84,7 @@ func (s *session) followOnce(ctx context.Context) error {
 		s.keysDenied = c.Denied
 		if c.Denied {
 			s.log.Warn("this edge is not allowed to serve HTTPS. To allow it, run: cube node edge -allow " +
-				s.c.cfg.Name)
+				s.cfg.NodeName)
 		}
 	}
 	return nil
@@ -117,7 +117,7 @@ func (s *session) watchFollow(ctx context.Context, sub *rpc.Subscription, change
 // it has already seen. A routing table left over from before a snapshot restore may have an index that the servers
 // never reach, so the index from the registration takes precedence.
 func (s *session) followRequest(sub *rpc.Subscription) *rpc.FollowRequest {
-	r := &rpc.FollowRequest{Node: s.c.id, Incarnation: s.c.incarnation, Subscription: *sub}
+	r := &rpc.FollowRequest{Node: s.cfg.NodeID, Incarnation: s.cfg.Incarnation, Subscription: *sub}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	older := r.Epoch < s.cluster.Epoch || (r.Epoch == s.cluster.Epoch && r.Index < s.cluster.Index)
