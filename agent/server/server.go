@@ -6,7 +6,7 @@
 // the handler passed to Run. Leader-only methods return CodeNotLeader on followers, so that the handler can forward the
 // request.
 //
-// DESIGN.md explains the decisions behind this package and lists all long-lived goroutines.
+// DESIGN.md explains the decisions behind this package and lists the long-lived goroutines. Each group has one too.
 package server
 
 import (
