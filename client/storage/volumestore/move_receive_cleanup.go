@@ -169,7 +169,7 @@ func (s *Store) discard(c model.VolumeChange) error {
 		return api.Errorf(api.CodeBusy, "volume %s is still being received", c.Name)
 	}
 	delete(s.incoming, c.Name)
-	incomingErr := os.RemoveAll(s.path(incomingPrefix + c.Name))
+	incomingErr := s.throwAway(c.Name, s.path(incomingPrefix+c.Name))
 	stagedErr := s.discardStaged(c)
 	if err := cmp.Or(incomingErr, stagedErr); err != nil || !s.createdBy(c) {
 		return err

@@ -417,7 +417,7 @@ func (s *Store) runPhase(phase, name string) error {
 		if err := s.keepOldFiles(r, dir); err != nil {
 			return err
 		}
-		_ = dirtree.Remove(r.Work) // Ignore an error, so that leftover files don't keep the task from starting.
+		_ = s.throwAway(name, r.Work) // Ignore an error, so that leftover files don't keep the task from starting.
 		if err := writeRoot(dir, r.Root); err != nil {
 			return err
 		}
@@ -486,5 +486,5 @@ func (s *Store) discardStaged(c model.VolumeChange) error {
 	if !exists(work) {
 		return nil
 	}
-	return dirtree.Remove(work)
+	return s.throwAway(c.Name, work)
 }

@@ -3,6 +3,7 @@ package volumestore
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -16,7 +17,6 @@ import (
 
 	"cube/api"
 	"cube/internal/lib/atomicfile"
-	"cube/internal/lib/dirtree"
 	"cube/internal/lib/share"
 	"cube/internal/model"
 )
@@ -30,6 +30,7 @@ const withdrawTime = 30 * time.Second
 //	NAME/            the data
 //	NAME.json        its record: who created it, how it may be used, and which copy of the data it holds
 //	.host-NAME       the record of a configured volume
+//	.removed-*/      data that is being deleted for good
 //	.trash/          data that was deleted or replaced
 //	.incoming-NAME/  data that is being received from another node
 //	.mount-NAME      the mount point that held the volume when it was last backed up
@@ -38,9 +39,10 @@ const withdrawTime = 30 * time.Second
 // A volume exists if its JSON file exists. A Store must be created with New and is safe for concurrent use.
 type Store struct {
 	Sizes
-	dir     string
-	guard   *Guard
-	seeding share.Pool // one unit for each volume
+	dir      string
+	guard    *Guard
+	seeding  share.Pool // one unit for each volume
+	deleting share.Pool // one unit for each tree of garbage
 
 	mu     sync.Mutex // guards the fields below and the files in dir
 	static []api.NodeVolume
@@ -123,6 +125,20 @@ func (s *Store) makeReady(v api.NodeVolume) error {
 // Change performs one step of a volume create, move or remove operation. Invalid requests return an *api.Error and have
 // no side effects. A failed VolumeMake also has no side effects.
 func (s *Store) Change(c model.VolumeChange) (*model.VolumeDone, error) {
+	done, err := s.change(c)
+	if err != nil {
+		return done, err
+	}
+	switch c.Step {
+	case model.VolumeRemove, model.VolumeRetire, model.VolumeDiscard: // The caller may be waiting for the room.
+		if err := s.deleteGarbage(context.Background(), garbageOf(c.Name)); err != nil {
+			return nil, s.errDataRemains(c.Name, err)
+		}
+	}
+	return done, nil
+}
+
+func (s *Store) change(c model.VolumeChange) (*model.VolumeDone, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	err := s.loadFor(c.Name)
@@ -334,11 +350,7 @@ func (s *Store) checkLimits(c model.VolumeChange) error {
 // remove removes a created volume. Its data goes to the trash, unless c.NoUndo is set, which works on a full disk too.
 func (s *Store) remove(c model.VolumeChange) (*model.VolumeDone, error) {
 	done := &model.VolumeDone{Volume: s.volume(c.Name)}
-	removed := s.path(".removed-" + c.Name)
-	if err := dirtree.Remove(removed); err != nil {
-		return nil, err
-	}
-	to := removed
+	to := s.garbagePath(c.Name)
 	if !c.NoUndo && s.exists(c.Name) && !isEmpty(s.path(c.Name)) {
 		t, err := s.prepareTrash(c.Name, c.Request)
 		if err != nil {
@@ -358,11 +370,15 @@ func (s *Store) remove(c model.VolumeChange) (*model.VolumeDone, error) {
 	}
 	delete(s.made, c.Name)
 	delete(s.withdrawn, c.Name)
-	if err := errors.Join(s.sync(), dirtree.Remove(removed), os.RemoveAll(s.path(mountPrefix+c.Name))); err != nil {
-		return nil, api.Errorf(api.CodeInternal, "volume %s was deleted, but some of its data remains in %s: %w",
-			c.Name, s.dir, err)
+	if err := errors.Join(s.sync(), os.RemoveAll(s.path(mountPrefix+c.Name))); err != nil {
+		return nil, s.errDataRemains(c.Name, err)
 	}
 	return done, nil
+}
+
+func (s *Store) errDataRemains(name string, cause error) error {
+	return api.Errorf(api.CodeInternal, "volume %s was deleted, but some of its data remains in %s: %w", name, s.dir,
+		cause)
 }
 
 func (s *Store) sync() error { return atomicfile.SyncDir(s.dir) }

@@ -180,8 +180,10 @@ func (s *Store) restoreUses(name, id string) bool {
 	return s.receiving(name)
 }
 
-// TidyTrash deletes the copies that have expired, and measures new ones. It can take long, but holds up nothing else.
+// TidyTrash deletes garbage and the copies that have expired, and measures new copies. It can take long, but delays
+// nothing else.
 func (s *Store) TidyTrash(ctx context.Context) (problems error) {
+	problems = s.deleteGarbage(ctx, garbagePrefix)
 	entries, _ := os.ReadDir(s.path(trashDir)) // missing until something is deleted
 	for _, e := range entries {
 		t, garbage := s.expire(e.Name())
