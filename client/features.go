@@ -70,7 +70,7 @@ func (c *Client) buildFeatures() {
 	c.pauses = pause.New(pause.Config{Runner: c.runner, Drivers: c.drivers, Log: c.log, Guard: cfg.GuardPause})
 	c.storage = storage.New(storage.Config{Runner: c.runner, Node: c.node, NodeName: cfg.Name, Log: c.log,
 		Volumes: cfg.Volumes, HostPaths: cfg.HostPaths, Restic: cfg.Restic, Register: c.link.RegisterIfChanged,
-		Redactor: c.secrets.Redactor, HoldWriters: c.pauses.PauseWriters, Rehearsals: c.rehearsalsDir()})
+		Redactor: c.secrets.Redactor, PauseWriters: c.pauses.PauseWriters, Rehearsals: c.rehearsalsDir()})
 
 	forLogs := logs.Config{Runner: c.runner, NodeName: cfg.Name, Dir: c.dir, Log: c.log}
 	c.logs = logs.NewReader(forLogs)

@@ -25,7 +25,7 @@ func (s *Service) BackUpVolume(ctx context.Context, o rpc.BackupOrder, repositor
 	defer s.transfers.Add(-1)
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
-	pause := s.pauses.Join(ctx, abort, o, s.cfg.HoldWriters, progress)
+	pause := s.pauses.Join(ctx, abort, o, s.cfg.PauseWriters, progress)
 	// Run one backup of a volume at a time, or each would mistake the other for a writer. The leader limits the total.
 	if err := s.backups.Wait(ctx, o.Volume, share.Each(1)); err != nil {
 		return nil, err

@@ -34,8 +34,8 @@ type Config struct {
 	Restic     restic.Twin
 
 	// Register sends the node's description to the servers if it has changed.
-	Register    func(*api.Node)
-	HoldWriters volumestore.HoldFunc
+	Register     func(*api.Node)
+	PauseWriters volumestore.PauseFunc
 	// Redactor returns a function that removes an allocation's secrets from its output.
 	Redactor func(*runner.Loop, api.ID) func(string) string
 }

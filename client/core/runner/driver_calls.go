@@ -81,9 +81,9 @@ func (r *Loop) call(a, m *instance.Allocation, p *instance.Policy, now time.Time
 		r.WakeAt(a, wake)
 		return false
 	}
-	if held := r.HoldOf(a); held != nil {
+	if pause := r.PauseOf(a); pause != nil {
 		if do == instance.OpStop {
-			held.Interrupt()
+			pause.Interrupt()
 		}
 		return false
 	}

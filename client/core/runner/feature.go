@@ -40,10 +40,10 @@ type Feature struct {
 	// Forgotten means that an allocation has been deleted. Drop whatever is stored under its ID.
 	Forgotten func(*Loop, api.ID)
 
-	// Hold returns what keeps an allocation still, or nil. Call MarkDirty when the hold ends.
-	Hold func(*Loop, *instance.Allocation) Hold
-	// Released returns when the allocation's latest hold has ended, or the zero time.
-	Released func(*Loop, api.ID) time.Time
+	// Pause returns what keeps an allocation still, or nil. Call MarkDirty when the pause ends.
+	Pause func(*Loop, *instance.Allocation) Pause
+	// Resumed returns when the allocation's latest pause has ended, or the zero time.
+	Resumed func(*Loop, api.ID) time.Time
 
 	// Listed has the instances that a driver has found, before the runner adopts them.
 	Listed func(context.Context, driver.Driver, []driver.Instance)
@@ -51,33 +51,33 @@ type Feature struct {
 	Recovered func()
 }
 
-// Hold keeps an allocation still. While it lasts, the runner doesn't start, stop or remove its containers, and their
+// Pause keeps an allocation still. While it lasts, the runner doesn't start, stop or remove its containers, and their
 // programs may not respond.
-type Hold interface {
+type Pause interface {
 	// Interrupt asks for an early end, because a container has to stop.
 	Interrupt()
-	// Defer calls f when the hold ends.
+	// Defer calls f when the pause ends.
 	Defer(r *Loop, f func(*Loop))
-	// Wait blocks until the hold has ended or is overdue, or ctx is done.
+	// Wait blocks until the pause has ended or is overdue, or ctx is done.
 	Wait(ctx context.Context)
 }
 
-// HoldOf returns what keeps the allocation still, or nil.
-func (r *Loop) HoldOf(a *instance.Allocation) Hold {
+// PauseOf returns what keeps the allocation still, or nil.
+func (r *Loop) PauseOf(a *instance.Allocation) Pause {
 	for _, f := range r.features {
-		if f.Hold != nil {
-			if h := f.Hold(r, a); h != nil {
-				return h
+		if f.Pause != nil {
+			if p := f.Pause(r, a); p != nil {
+				return p
 			}
 		}
 	}
 	return nil
 }
 
-// HeldSince reports whether the allocation has been held at any time after t.
-func (r *Loop) HeldSince(a *instance.Allocation, t time.Time) bool {
-	return r.HoldOf(a) != nil || slices.ContainsFunc(r.features, func(f *Feature) bool {
-		return f.Released != nil && f.Released(r, a.ID()).After(t)
+// PausedSince reports whether the allocation has been paused at any time after t.
+func (r *Loop) PausedSince(a *instance.Allocation, t time.Time) bool {
+	return r.PauseOf(a) != nil || slices.ContainsFunc(r.features, func(f *Feature) bool {
+		return f.Resumed != nil && f.Resumed(r, a.ID()).After(t)
 	})
 }
 

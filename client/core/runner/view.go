@@ -18,7 +18,7 @@ type View struct {
 	Instance  driver.Handle // zero if no instance is running
 	NextRun   uint64        // NextRun identifies the next run to start; see driver.Key.Run.
 	Terminal  bool
-	hold      Hold            // nil unless a feature keeps the allocation still
+	pause     Pause           // nil unless a feature keeps the allocation still
 	Changed   <-chan struct{} // closed when the allocation changes
 }
 
@@ -34,7 +34,7 @@ func (r *Handle) View(ctx context.Context, id api.ID, hook string) (v View, err 
 		found = true
 		v.Namespace = api.RootNamespaceOf(a.Job())
 		v.Terminal = a.Ended()
-		v.hold = r.HoldOf(a)
+		v.pause = r.PauseOf(a)
 		subject := a.State()
 		if hook != "" {
 			subject, known = r.latestHook(a, hook)
@@ -85,9 +85,9 @@ func (r *Loop) latestHook(a *instance.Allocation, name string) (latest instance.
 	return latest, known
 }
 
-// AwaitResume waits for the end of the hold that the view has seen, if any.
+// AwaitResume waits for the end of the pause that the view has seen, if any.
 func (v View) AwaitResume(ctx context.Context) {
-	if v.hold != nil {
-		v.hold.Wait(ctx)
+	if v.pause != nil {
+		v.pause.Wait(ctx)
 	}
 }

@@ -46,9 +46,9 @@ func New(cfg Config) *Manager {
 // Feature makes the runner leave paused allocations alone.
 func (m *Manager) Feature() *runner.Feature {
 	return &runner.Feature{
-		Hold:     m.pauseOf,
-		Released: func(_ *runner.Loop, id api.ID) time.Time { return m.resumedAt[id] },
-		Listed:   m.resumeListed,
+		Pause:   m.pauseOf,
+		Resumed: func(_ *runner.Loop, id api.ID) time.Time { return m.resumedAt[id] },
+		Listed:  m.resumeListed,
 	}
 }
 
@@ -77,15 +77,15 @@ type volumePause struct {
 	deferred []func(*runner.Loop) // put off until the end
 }
 
-// Interrupt implements runner.Hold.
+// Interrupt implements runner.Pause.
 func (p *volumePause) Interrupt() {
 	p.abort(errors.New("an instance that writes to the volume was stopped during the backup"))
 }
 
-// Defer implements runner.Hold.
+// Defer implements runner.Pause.
 func (p *volumePause) Defer(_ *runner.Loop, f func(*runner.Loop)) { p.deferred = append(p.deferred, f) }
 
-// Wait implements runner.Hold.
+// Wait implements runner.Pause.
 func (p *volumePause) Wait(ctx context.Context) {
 	signal.Wait(ctx, p.resumed, time.Now().Add(p.Limit+resumeRetry))
 }
@@ -217,12 +217,12 @@ func (p *volumePause) each(ctx context.Context, f func(driver.Pauser, context.Co
 	return err
 }
 
-// endPause catches up on what the pause has held back.
+// endPause catches up on what the pause has delayed.
 func (m *Manager) endPause(r *runner.Loop, p *volumePause) {
 	m.pauses = slices.DeleteFunc(m.pauses, func(other *volumePause) bool { return other == p })
 	maps.DeleteFunc(m.resumedAt, func(id api.ID, _ time.Time) bool { return r.Allocation(id) == nil })
 	for a := range r.Allocations() {
-		if p.holds(r, a) {
+		if p.covers(r, a) {
 			m.resumedAt[a.ID()] = time.Now()
 			r.MarkDirty(a)
 		}
@@ -232,10 +232,10 @@ func (m *Manager) endPause(r *runner.Loop, p *volumePause) {
 	}
 }
 
-// pauseOf returns the pause that holds the allocation, or nil.
-func (m *Manager) pauseOf(r *runner.Loop, a *instance.Allocation) runner.Hold {
+// pauseOf returns the pause that covers the allocation, or nil.
+func (m *Manager) pauseOf(r *runner.Loop, a *instance.Allocation) runner.Pause {
 	for _, p := range m.pauses {
-		if p.holds(r, a) {
+		if p.covers(r, a) {
 			return p
 		}
 	}
@@ -246,7 +246,7 @@ func (p *volumePause) concerns(r *runner.Loop, a *instance.Allocation) bool {
 	return slices.ContainsFunc(p.volumes, func(volume string) bool { return r.WritesTo(a, volume) })
 }
 
-func (p *volumePause) holds(r *runner.Loop, a *instance.Allocation) bool {
+func (p *volumePause) covers(r *runner.Loop, a *instance.Allocation) bool {
 	return p.concerns(r, a) ||
 		slices.ContainsFunc(p.Instances[a.Driver()], func(h driver.Handle) bool { return h.Key.Allocation == a.ID() })
 }

@@ -52,14 +52,14 @@ func TestBackupWithRestic(t *testing.T) {
 		b.Repository.Handler.ServeHTTP(w, r)
 	})
 	noError(t, os.Mkdir(filepath.Join(s.data, lostAndFound), 0))
-	hold := func(context.Context, context.CancelCauseFunc, []string, time.Duration) (func() error, error) {
+	pause := func(context.Context, context.CancelCauseFunc, []string, time.Duration) (func() error, error) {
 		copy(mapped, "two")
 		paused.Store(true)
 		return func() error { paused.Store(false); copy(mapped, "end"); return nil }, nil
 	}
 	backingUp, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
-	first, err := busy.Files(backingUp, s.data, new(Pauses).Join(backingUp, abort, busy.Order, hold, busy.Progress))
+	first, err := busy.Files(backingUp, s.data, new(Pauses).Join(backingUp, abort, busy.Order, pause, busy.Progress))
 	noError(t, err)
 	wantFile := func(snapshot, name, want string) {
 		t.Helper()

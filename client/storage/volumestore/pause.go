@@ -17,9 +17,9 @@ import (
 // joinTimeout is how long the backups of a pause wait for an order that the leader has announced.
 const joinTimeout = 2 * time.Minute
 
-// HoldFunc keeps the writers of some volumes still, for at most limit, until resume is called or ctx is done. If it
+// PauseFunc keeps the writers of some volumes still, for at most limit, until resume is called or ctx is done. If it
 // can't go on, it calls abort, which must cancel ctx. resume returns an error unless they were still all the time.
-type HoldFunc func(ctx context.Context, abort context.CancelCauseFunc, volumes []string,
+type PauseFunc func(ctx context.Context, abort context.CancelCauseFunc, volumes []string,
 	limit time.Duration) (resume func() error, err error)
 
 // backupStep is how far a backup has come. No backup of a pause goes on from a step before all have reached it.
@@ -46,11 +46,11 @@ type Pauses struct {
 type jointPause struct {
 	members map[string]*Pause // by volume
 	changed signal.Broadcast
-	ctx     context.Context // ends with the last member, or when the writers can't be held
+	ctx     context.Context // ends with the last member, or when the writers can't be paused
 	abort   context.CancelCauseFunc
 
 	moment string
-	// paused and resumed are closed by holdWriters. If it fails, it aborts instead.
+	// paused and resumed are closed by run. If it fails, it aborts instead.
 	paused, resumed chan struct{}
 }
 
@@ -65,13 +65,13 @@ type Pause struct {
 
 // Join enters a backup into its pause. It leaves when ctx is done, so the caller must cancel ctx afterward. abort
 // must cancel ctx too.
-func (all *Pauses) Join(ctx context.Context, abort context.CancelCauseFunc, o rpc.BackupOrder, hold HoldFunc,
+func (all *Pauses) Join(ctx context.Context, abort context.CancelCauseFunc, o rpc.BackupOrder, pause PauseFunc,
 	progress func(api.VolumeBackupProgress)) *Pause {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	id, j := o.Together.ID, all.joint[o.Together.ID]
 	if j == nil || j.members[o.Volume] == nil { // It is the first, or the others have gone on without it.
-		j = all.newJoint(o, hold)
+		j = all.newJoint(o, pause)
 		if id == "" || all.joint[id] != nil {
 			id = j.moment
 		}
@@ -87,7 +87,7 @@ func (all *Pauses) Join(ctx context.Context, abort context.CancelCauseFunc, o rp
 	return p
 }
 
-func (all *Pauses) newJoint(o rpc.BackupOrder, hold HoldFunc) *jointPause {
+func (all *Pauses) newJoint(o rpc.BackupOrder, pause PauseFunc) *jointPause {
 	if all.joint == nil {
 		all.joint = map[string]*jointPause{}
 	}
@@ -98,22 +98,22 @@ func (all *Pauses) newJoint(o rpc.BackupOrder, hold HoldFunc) *jointPause {
 		j.members[volume] = &Pause{step: stepAnnounced}
 	}
 	all.running.Go(func() {
-		if err := all.holdWriters(j, hold, o.Policy.MaxPause); err != nil {
+		if err := all.run(j, pause, o.Policy.MaxPause); err != nil {
 			j.abort(err)
 		}
 	})
 	return j
 }
 
-// holdWriters pauses the writers once all backups are ready, and resumes them once all have copied their changes.
-func (all *Pauses) holdWriters(j *jointPause, hold HoldFunc, limit time.Duration) error {
+// run pauses the writers once all backups are ready, and resumes them once all have copied their changes.
+func (all *Pauses) run(j *jointPause, pause PauseFunc, limit time.Duration) error {
 	late := time.AfterFunc(joinTimeout, func() { all.drop(j, func(p *Pause) bool { return p.step == stepAnnounced }) })
 	defer late.Stop()
 	volumes, err := all.await(j.ctx, j, stepReady)
 	if err != nil {
 		return err
 	}
-	resume, err := hold(j.ctx, j.abort, volumes, limit)
+	resume, err := pause(j.ctx, j.abort, volumes, limit)
 	if err != nil {
 		return err
 	}

@@ -31,7 +31,7 @@ func (s *pauseStory) note(format string, args ...any) {
 	s.events = append(s.events, fmt.Sprint(time.Since(s.start), " ")+fmt.Sprintf(format, args...))
 }
 
-func (s *pauseStory) hold(ctx context.Context, abort context.CancelCauseFunc, volumes []string,
+func (s *pauseStory) pause(ctx context.Context, abort context.CancelCauseFunc, volumes []string,
 	limit time.Duration) (func() error, error) {
 	s.note("pause %s", strings.Join(volumes, ","))
 	timer := time.AfterFunc(limit, func() { abort(errors.New("too long")) })
@@ -52,7 +52,7 @@ func (s *pauseStory) backUp(b backupStory) {
 	ctx, abort := context.WithCancelCause(context.Background())
 	defer abort(nil)
 	p := s.Join(ctx, abort, rpc.BackupOrder{Volume: b.volume, Policy: api.VolumeBackupPolicy{MaxPause: time.Minute},
-		Together: rpc.JointBackup{ID: "1", Volumes: []string{"a", "b"}}}, s.hold, func(api.VolumeBackupProgress) {})
+		Together: rpc.JointBackup{ID: "1", Volumes: []string{"a", "b"}}}, s.pause, func(api.VolumeBackupProgress) {})
 	time.Sleep(b.uploads)
 	if b.copies == 0 {
 		return

@@ -69,8 +69,8 @@ func (p *Checker) probe(r *runner.Loop, a *instance.Allocation, check int) {
 	if task == nil || policy == nil || q.check >= len(policy.Checks) {
 		return
 	}
-	if held := r.HoldOf(a); held != nil {
-		held.Defer(r, func(r *runner.Loop) { p.retryProbe(r, q) })
+	if pause := r.PauseOf(a); pause != nil {
+		pause.Defer(r, func(r *runner.Loop) { p.retryProbe(r, q) })
 		return
 	}
 	c := new(policy.Checks[q.check])
@@ -195,13 +195,13 @@ func (p *Checker) retryLater(r *runner.Loop, q probeRequest) {
 	})
 }
 
-// applyResult passes a probe's result to its allocation. A failure during a hold doesn't count, so it probes again.
+// applyResult passes a probe's result to its allocation. A failure during a pause doesn't count, so it probes again.
 func (p *Checker) applyResult(r *runner.Loop, q probeRequest, start time.Time, failure string) {
 	a := r.Allocation(q.key.Allocation)
 	if a == nil {
 		return
 	}
-	if failure != "" && r.HeldSince(a, start) {
+	if failure != "" && r.PausedSince(a, start) {
 		p.retryProbe(r, q)
 		return
 	}

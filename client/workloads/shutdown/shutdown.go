@@ -40,7 +40,7 @@ func (s *Stopper) Run(ctx context.Context, r *runner.Handle) error {
 	var deadline time.Time
 	inOrder := true
 	for {
-		var left, held int
+		var left, needed int
 		var longest time.Duration
 		err := r.PostAndWait(ctx, func(r *runner.Loop) {
 			s.begun = true
@@ -52,7 +52,7 @@ func (s *Stopper) Run(ctx context.Context, r *runner.Handle) error {
 					longest = max(longest, t.TimeToStop())
 				}
 				if inOrder && isNeeded(r, a, active) {
-					held++
+					needed++
 				} else {
 					stop(r, a)
 				}
@@ -64,7 +64,7 @@ func (s *Stopper) Run(ctx context.Context, r *runner.Handle) error {
 		case left != before:
 			before = left
 			deadline = time.Now().Add(longest + margin)
-		case time.Now().After(deadline) && held > 0:
+		case time.Now().After(deadline) && needed > 0:
 			inOrder = false
 			deadline = time.Now().Add(longest + margin)
 		case time.Now().After(deadline):
@@ -93,8 +93,8 @@ func isNeeded(r *runner.Loop, a *instance.Allocation, active []*instance.Allocat
 }
 
 func stop(r *runner.Loop, a *instance.Allocation) {
-	if held := r.HoldOf(a); held != nil {
-		held.Interrupt()
+	if pause := r.PauseOf(a); pause != nil {
+		pause.Interrupt()
 	}
 	r.StepIfChanged(a, instance.ShuttingDown{})
 }
