@@ -6,9 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
-	"net/url"
 	"os"
 	"slices"
 	"strconv"
@@ -33,7 +31,6 @@ const (
 // privateNetwork tracks the Docker network that the client's containers join. It has the name of its bridge.
 type privateNetwork struct {
 	server   driver.PrivateNetwork // nil if the agent doesn't manage the machine's network
-	local    atomic.Pointer[bool]  // see isLocal; nil until it is known
 	bridge   atomic.Pointer[driver.Bridge]
 	creating singleflight.Group
 	synced   atomic.Bool   // the server has been told about the running containers
@@ -71,18 +68,18 @@ func (d *Driver) joinBridge(ctx context.Context, c *driver.Config) (*endpoint, e
 	if strings.HasPrefix(strings.ToLower(errorText(err)), "failed to setup ip tables") && lacksChain(err) {
 		return nil, d.rulesLost()
 	}
-	return nil, startFailed(false, fmt.Errorf("failed to set up the container's network: %s", d.errorText(err))).err
+	return nil, retryableFailure(fmt.Errorf("failed to set up the container's network: %s", d.errorText(err)))
 }
 
 // ownBridge returns nil if the node can't have one.
 func (d *Driver) ownBridge(ctx context.Context) (*driver.Bridge, error) {
-	if d.names.server == nil {
+	if d.network.server == nil {
 		return nil, nil
 	}
-	if local, err := d.isLocal(ctx); !local {
+	if site, err := d.engineSite(ctx); err != nil || !site.isLocal() {
 		return nil, err
 	}
-	return d.names.server.Bridge(ctx)
+	return d.network.server.Bridge(ctx)
 }
 
 func (d *Driver) newEndpoint(ctx context.Context, c *driver.Config) (*endpoint, error) {
@@ -93,11 +90,11 @@ func (d *Driver) newEndpoint(ctx context.Context, c *driver.Config) (*endpoint, 
 	if bridge == nil || err != nil {
 		return nil, err
 	}
-	result, err, _ := d.names.creating.Do(bridge.Subnet.String(), func() (any, error) {
+	result, err, _ := d.network.creating.Do(bridge.Subnet.String(), func() (any, error) {
 		// Ignore the caller's cancellation because other Start calls may be waiting for the result.
 		ctx, cancel := d.withTimeout(context.WithoutCancel(ctx))
 		defer cancel()
-		if !d.names.synced.Load() {
+		if !d.network.synced.Load() {
 			if _, err := d.syncMembers(ctx); err != nil {
 				return nil, err
 			}
@@ -107,7 +104,7 @@ func (d *Driver) newEndpoint(ctx context.Context, c *driver.Config) (*endpoint, 
 	if err != nil {
 		return nil, err
 	}
-	d.names.bridge.Store(bridge)
+	d.network.bridge.Store(bridge)
 	found := result.(network.Inspect)
 	var taken []netip.Addr // includes the containers that an earlier client has left behind
 	for _, other := range found.Containers {
@@ -118,7 +115,7 @@ func (d *Driver) newEndpoint(ctx context.Context, c *driver.Config) (*endpoint, 
 	m.Container = true
 	m.NamesOf = cmp.Or(c.NamesOf, c.Job)
 	e := &endpoint{bridge: bridge, ipv6: hasSubnet(found, bridge.Subnet6), mtu: mtuOf(found)}
-	e.Attachment, e.settled, err = d.names.server.Attach(ctx, m, taken)
+	e.Attachment, e.settled, err = d.network.server.Attach(ctx, m, taken)
 	if err != nil {
 		return nil, err
 	}
@@ -163,23 +160,30 @@ func (d *Driver) createNetwork(ctx context.Context, b *driver.Bridge) error {
 		Options: map[string]string{optionName: b.Name, optionICC: "false"},
 		Labels:  map[string]string{labelCluster: d.owner.ClusterID, labelNode: d.owner.NodeID},
 	}
-	o.Options[optionMTU] = strconv.Itoa(d.names.uplinks.current().MTU)
+	o.Options[optionMTU] = strconv.Itoa(d.network.uplinks.current().MTU)
 	if model.EnableIPv6 {
 		o.IPAM.Config = append(o.IPAM.Config,
 			network.IPAMConfig{Subnet: b.Subnet6.String(), Gateway: b.Subnet6.Addr().Next().String()})
 	}
 	_, err = d.engine().NetworkCreate(ctx, b.Name, o)
-	if err != nil {
-		delete(o.Options, optionICC) // Podman lacks the option, and Docker needs a kernel module; see isolationProblem.
+	if err != nil && cannotDisableICC(err) {
+		delete(o.Options, optionICC)
 		_, err = d.engine().NetworkCreate(ctx, b.Name, o)
 	}
 	return err
 }
 
+// cannotDisableICC reports whether the engine has refused a network because of optionICC. Podman lacks the option, and
+// Docker needs a kernel module and its setting; see isolationProblem.
+func cannotDisableICC(err error) bool {
+	return hasText(err, optionICC) || hasText(err, "cannot restrict inter-container communication") ||
+		hasText(err, "bridge-nf-call")
+}
+
 // isolationProblem returns a message if the traffic between the containers on the bridge bypasses the rules.
 func (d *Driver) isolationProblem() string {
 	_, err := os.Stat("/proc/sys/net/bridge/bridge-nf-call-iptables") // missing without the module
-	if d.names.bridge.Load() == nil || err == nil {
+	if d.network.bridge.Load() == nil || err == nil {
 		return ""
 	}
 	return "containers on this node can reach each other directly. To prevent that, run this on the node: modprobe br_netfilter"
@@ -230,7 +234,7 @@ func (d *Driver) configureEndpoint(e *endpoint, c *container.Config, h *containe
 
 // syncMembers tells the private network which containers are on the bridge, and returns them.
 func (d *Driver) syncMembers(ctx context.Context) (running []container.Summary, err error) {
-	err = d.names.server.Sync(ctx, true, func() (members []driver.Member, err error) {
+	err = d.network.server.Sync(ctx, true, func() (members []driver.Member, err error) {
 		all, err := d.list(ctx)
 		for _, c := range all {
 			if c.State != container.StateRunning && c.State != container.StatePaused {
@@ -245,8 +249,8 @@ func (d *Driver) syncMembers(ctx context.Context) (running []container.Summary, 
 		return members, err
 	})
 	if err == nil {
-		d.names.synced.Store(true)
-		d.names.uplinks.keepOnly(running)
+		d.network.synced.Store(true)
+		d.network.uplinks.keepOnly(running)
 	}
 	return running, err
 }
@@ -257,7 +261,7 @@ func (d *Driver) releaseNetworks() {
 	if alias := d.alias.address.Load(); alias != nil {
 		names = append(names, aliasNetwork(*alias))
 	}
-	if bridge := d.names.bridge.Load(); bridge != nil {
+	if bridge := d.network.bridge.Load(); bridge != nil {
 		names = append(names, bridge.Name)
 	}
 	for _, name := range names {
@@ -271,63 +275,4 @@ func (d *Driver) releaseNetworks() {
 			d.log.Warn("failed to remove Docker network", "network", name, "error", d.errorText(err))
 		}
 	}
-}
-
-// isLocal reports whether the engine creates its bridges in the agent's network namespace. If not, it reports a problem
-// for the node.
-func (d *Driver) isLocal(ctx context.Context) (bool, error) {
-	if known := d.names.local.Load(); known != nil {
-		return *known, nil
-	}
-	ctx, cancel := d.withTimeout(ctx)
-	defer cancel()
-	info, err := d.engine().Info(ctx)
-	if err != nil {
-		return false, err
-	}
-	bridge, err := d.inspectDefaultNetwork(ctx)
-	if err != nil {
-		return false, err
-	}
-	name, problem := bridge.Options[optionName], ""
-	switch {
-	case slices.Contains(info.SecurityOptions, "name=rootless"):
-		problem = "Docker is running in rootless mode. Use a Docker engine that runs as root"
-	case isRemote(d.engine().DaemonHost()) || strings.Contains(info.OperatingSystem, "Docker Desktop"):
-		problem = "Docker is running on another machine or in a VM. Run the agent on the same host as Docker Engine"
-	case name != "" && !hasInterface(name, bridge.IPAM.Config):
-		problem = "Docker's bridge is not in the agent's network namespace. Run the agent in Docker's network namespace"
-	}
-	if problem != "" {
-		d.names.server.SetNamesProblem(problem + driver.Unprotected)
-	}
-	d.names.noMount.Store(hasUsernsRemap(info))
-	d.names.local.Store(new(problem == ""))
-	return problem == "", nil
-}
-
-func isRemote(host string) bool {
-	u, err := url.Parse(host)
-	if err != nil || u.Scheme == "unix" {
-		return false
-	}
-	return u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback()
-}
-
-// hasInterface reports whether the named interface exists and has an address in one of the subnets.
-func hasInterface(name string, subnets []network.IPAMConfig) bool {
-	device, err := net.InterfaceByName(name)
-	if err != nil {
-		return false
-	}
-	addresses, _ := device.Addrs() // a deleted interface has no addresses
-	for _, address := range addresses {
-		own, _ := netip.ParsePrefix(address.String())
-		for _, s := range subnets {
-			if subnet, _ := netip.ParsePrefix(s.Subnet); subnet.Contains(own.Addr()) {
-				return true
-			}
-		}
-	}
-	return false
 }

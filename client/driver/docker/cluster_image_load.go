@@ -58,7 +58,7 @@ func (d *Driver) ensureLoaded(ctx context.Context, source driver.ImageSource, re
 	if code := api.CodeOf(err); code == api.CodeNotFound || code == api.CodeForbidden {
 		return imageFailed(err)
 	}
-	return startFailed(false, err).err
+	return retryableFailure(err)
 }
 
 // loadMissingLayers loads only the layers that the engine lacks, and falls back to the whole image if the engine

@@ -90,7 +90,7 @@ func (d *Driver) checkNotClusterImage(ctx context.Context, name string) error {
 	case isNotFound(err):
 		return nil
 	case err != nil:
-		return startFailed(false, fmt.Errorf("failed to inspect image %s: %s", name, d.errorText(err))).err
+		return retryableFailure(fmt.Errorf("failed to inspect image %s: %s", name, d.errorText(err)))
 	case slices.ContainsFunc(i.RepoTags, loaded):
 		return imageFailed(errors.New("image " + name + " is an ID or alias: use the image's name instead"))
 	}

@@ -68,7 +68,7 @@ func (d *Driver) conflictWith(kind model.ConflictKind, subject, holder string, l
 
 // portConflict opens a published port for a moment, as the engine would. It returns nil if it can't tell.
 func (d *Driver) portConflict(ctx context.Context, p api.Port) (*model.Conflict, error) {
-	if local, err := d.isLocal(ctx); !local {
+	if site, err := d.engineSite(ctx); err != nil || !site.isLocal() {
 		return nil, err
 	}
 	for port := range p.StaticPorts() {

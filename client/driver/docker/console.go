@@ -40,7 +40,7 @@ func (d *Driver) runAttached(ctx context.Context, c *driver.Config, r *startResu
 	stream, err := d.engine().ContainerAttach(callCtx, r.id, container.AttachOptions{Stream: true,
 		Stdin: request.Stdin != nil, Stdout: true, Stderr: true, DetachKeys: detachKeys})
 	if err != nil {
-		return startFailed(false, fmt.Errorf("failed to attach to container: %s", d.errorText(err))).err
+		return retryableFailure(fmt.Errorf("failed to attach to container: %s", d.errorText(err)))
 	}
 	if err := d.run(ctx, c, r); err != nil {
 		stream.Close()

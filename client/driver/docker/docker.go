@@ -65,7 +65,8 @@ type Driver struct {
 	links   imageLinks
 	pulled  *pulledImages
 	alias   loopbackAlias
-	names   privateNetwork
+	network privateNetwork
+	site    atomic.Pointer[engineSite] // nil until engineSite has asked
 	jobs    jobNetworks
 	rules   firewallRules
 	groups  processGroups
@@ -119,7 +120,7 @@ func newDriver(c Config, e engine) (*Driver, error) {
 		rules:       firewallRules{path: filepath.Join(c.DataDir, "firewall-seen")},
 		pulled:      loadPulledImages(c.DataDir, log),
 		procs:       procs,
-		names:       privateNetwork{server: c.Names, started: make(chan struct{}, 1)},
+		network:     privateNetwork{server: c.Names, started: make(chan struct{}, 1)},
 		negotiating: make(chan struct{}, 1), call: callTimeout, pull: pullTimeout, sync: syncInterval,
 	}
 	d.current.Store(&e)
@@ -177,9 +178,12 @@ func (d *Driver) Fingerprint(ctx context.Context) api.DriverInfo {
 	if hasUsernsRemap(info) {
 		found.Attributes[api.AttributeUsernsRemap] = "true"
 	}
-	if d.names.server != nil {
-		local, err := d.isLocal(ctx)
-		remote := err == nil && !local
+	if d.network.server != nil {
+		site, err := d.engineSite(ctx)
+		remote := err == nil && !site.isLocal()
+		if remote {
+			d.network.server.SetNamesProblem(site.remoteBecause + driver.Unprotected)
+		}
 		if remote || d.isolationProblem() != "" {
 			found.Attributes[api.AttributeUnprotected] = "true"
 		}

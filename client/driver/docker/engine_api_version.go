@@ -70,7 +70,7 @@ func (d *Driver) followUpgrade(ctx context.Context) error {
 	next.NegotiateAPIVersionPing(ping)
 	d.log.Info("Docker has another API version now", "before", d.offered, "now", ping.APIVersion)
 	d.offered = ping.APIVersion
-	d.names.local.Store(nil)
+	d.network.noMount.Store(false)
 	previous := *d.current.Swap(&next)
 	return previous.Close() // Requests in flight continue.
 }

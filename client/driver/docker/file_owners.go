@@ -31,11 +31,11 @@ func (d *Driver) setFileOwners(ctx context.Context, c *driver.Config, id string)
 	}
 	created, err := d.inspect(ctx, id)
 	if err != nil {
-		return startFailed(false, fmt.Errorf("failed to inspect container: %s", d.errorText(err))).err
+		return retryableFailure(fmt.Errorf("failed to inspect container: %s", d.errorText(err)))
 	}
 	known, err := d.readAccounts(ctx, created.Image, d.name(c)+"-accounts")
 	if err != nil {
-		return startFailed(false, fmt.Errorf("failed to read the users of %s: %s", c.Image, d.errorText(err))).err
+		return retryableFailure(fmt.Errorf("failed to read the users of %s: %s", c.Image, d.errorText(err)))
 	}
 	for _, f := range c.Files {
 		uid, gid, err := known.resolve(cmp.Or(f.Owner, created.Config.User, "0"))
@@ -50,7 +50,7 @@ func (d *Driver) setFileOwners(ctx context.Context, c *driver.Config, id string)
 			err = errors.New("the agent must run as root to do that")
 		}
 		if err != nil {
-			return startFailed(true, fmt.Errorf("cannot set the owner of %s: %w", f.Destination, err)).err
+			return permanentFailure(fmt.Errorf("cannot set the owner of %s: %w", f.Destination, err))
 		}
 	}
 	return nil

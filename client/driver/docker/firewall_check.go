@@ -44,7 +44,7 @@ func (f *firewallCheck) wait(ctx context.Context) {
 	due := time.After(firewallCheckInterval)
 	for {
 		select {
-		case <-f.d.names.started:
+		case <-f.d.network.started:
 			if !f.passed {
 				return
 			}
@@ -61,7 +61,7 @@ func (f *firewallCheck) run(ctx context.Context) error {
 	if err := d.negotiate(ctx); err != nil {
 		return err
 	}
-	if local, err := d.isLocal(ctx); !local {
+	if site, err := d.engineSite(ctx); err != nil || !site.isLocal() {
 		return err
 	}
 	running, err := d.syncMembers(ctx)
@@ -71,11 +71,11 @@ func (f *firewallCheck) run(ctx context.Context) error {
 	if len(running) == 0 {
 		return err
 	}
-	bridge, err := d.names.server.Bridge(ctx)
+	bridge, err := d.network.server.Bridge(ctx)
 	if bridge == nil {
 		return err
 	}
-	d.names.bridge.Store(bridge)
+	d.network.bridge.Store(bridge)
 	if err := d.followUplink(ctx, bridge, running); err != nil {
 		d.log.Debug("failed to update the containers' MTU and IPv6, retrying", "error", err)
 	}
@@ -87,7 +87,7 @@ func (f *firewallCheck) run(ctx context.Context) error {
 	if !f.passed {
 		problem = fmt.Sprintf("a firewall blocks traffic from %s to %s. To allow it, run this on the node: iptables -I INPUT -i %[1]s -d %[2]s -j ACCEPT", bridge.Name, bridge.Gateway())
 	}
-	d.names.server.SetNamesProblem(problem)
+	d.network.server.SetNamesProblem(problem)
 	return nil
 }
 

@@ -60,7 +60,7 @@ func (f *firewallRules) areLost() bool {
 
 // checkRules looks for Docker's firewall rules. On error, the previous result stands.
 func (d *Driver) checkRules(ctx context.Context) error {
-	if d.names.server == nil || os.Geteuid() != 0 { // The agent doesn't manage this machine's network.
+	if d.network.server == nil || os.Geteuid() != 0 { // The agent doesn't manage this machine's network.
 		return nil
 	}
 	bridge, err := d.engine().NetworkInspect(ctx, network.NetworkBridge, network.InspectOptions{})

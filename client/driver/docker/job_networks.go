@@ -54,7 +54,7 @@ func (e *jobEndpoint) settings() *network.EndpointSettings {
 func (d *Driver) joinJobNetworks(ctx context.Context, c *driver.Config) (e *endpoint, err error) {
 	if asked := api.NetworkHostSettings(c.JobNetworks.Joined); len(asked) > 0 {
 		if err := checkHostAccess(c, asked); err != nil {
-			return nil, startFailed(true, err).err
+			return nil, permanentFailure(err)
 		}
 	}
 	e = &endpoint{}
@@ -62,7 +62,7 @@ func (d *Driver) joinJobNetworks(ctx context.Context, c *driver.Config) (e *endp
 	if err != nil {
 		return nil, err
 	}
-	if e.bridge != nil && !d.names.synced.Load() {
+	if e.bridge != nil && !d.network.synced.Load() {
 		if _, err := d.syncMembers(ctx); err != nil {
 			return nil, err
 		}
@@ -77,7 +77,7 @@ func (d *Driver) joinJobNetworks(ctx context.Context, c *driver.Config) (e *endp
 	}
 	attached := func() {}
 	if e.bridge != nil {
-		e.Attachment, attached, err = d.names.server.Attach(ctx, jobMember(c, e.jobs), nil)
+		e.Attachment, attached, err = d.network.server.Attach(ctx, jobMember(c, e.jobs), nil)
 		if err != nil {
 			d.jobs.release(e.jobs)
 			return nil, err
@@ -273,7 +273,7 @@ func (d *Driver) createJobNetwork(ctx context.Context, name string, job driver.J
 	o := network.CreateOptions{Driver: "bridge", EnableIPv6: &n.IPv6, IPAM: &network.IPAM{},
 		// Docker publishes no ports on an internal network, so Cube's rules close it instead if they can.
 		Internal: n.Internal && b == nil,
-		Options:  map[string]string{optionMTU: strconv.Itoa(d.names.uplinks.current().MTU)},
+		Options:  map[string]string{optionMTU: strconv.Itoa(d.network.uplinks.current().MTU)},
 		Labels: map[string]string{labelCluster: d.owner.ClusterID, labelNode: d.owner.NodeID, labelJob: job.Owner,
 			labelVersion: strconv.FormatUint(job.Version, 10)}}
 	for _, s := range subnets {

@@ -108,7 +108,7 @@ func (d *Driver) findPinned(ctx context.Context, c *driver.Config, name, pin str
 func (d *Driver) findKeptEarlier(ctx context.Context, tag string) (_ image.InspectResponse, found bool, _ error) {
 	images, err := d.listImages(ctx)
 	if err != nil {
-		return image.InspectResponse{}, false, startFailed(false, err).err
+		return image.InspectResponse{}, false, retryableFailure(err)
 	}
 	for _, names := range images {
 		for _, other := range names.tags {
@@ -138,7 +138,7 @@ func (d *Driver) keepPinned(ctx context.Context, c *driver.Config, name, pin str
 func (d *Driver) findByName(ctx context.Context, name string) (_ image.InspectResponse, found bool, _ error) {
 	i, err := d.inspectImage(ctx, name)
 	if err != nil && !isNotFound(err) {
-		return i, false, startFailed(false, fmt.Errorf("failed to inspect image %s: %s", name, d.errorText(err))).err
+		return i, false, retryableFailure(fmt.Errorf("failed to inspect image %s: %s", name, d.errorText(err)))
 	}
 	return i, err == nil && hasName(i.RepoTags, name), nil
 }
@@ -155,7 +155,7 @@ func (d *Driver) tagImage(ctx context.Context, id, tag string) error {
 	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()
 	if err := d.engine().ImageTag(ctx, id, tag); err != nil {
-		return startFailed(false, fmt.Errorf("failed to tag image %s: %s", tag, d.errorText(err))).err
+		return retryableFailure(fmt.Errorf("failed to tag image %s: %s", tag, d.errorText(err)))
 	}
 	return nil
 }

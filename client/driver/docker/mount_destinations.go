@@ -32,7 +32,7 @@ var errBadDestination = errors.New("choose another destination")
 func (d *Driver) checkDestinations(ctx context.Context, c *driver.Config, id string) error {
 	created, err := d.inspect(ctx, id)
 	if err != nil {
-		return startFailed(false, fmt.Errorf("failed to inspect container: %s", d.errorText(err))).err
+		return retryableFailure(fmt.Errorf("failed to inspect container: %s", d.errorText(err)))
 	}
 	sources := map[string]string{}
 	for _, m := range created.Mounts {
@@ -54,9 +54,9 @@ func (d *Driver) checkDestinations(ctx context.Context, c *driver.Config, id str
 	err = d.withImageLinks(ctx, created.Image, func(links linkReader) error { return checkMountPoints(sources, links) })
 	switch {
 	case errors.Is(err, errBadDestination):
-		return startFailed(true, err).err
+		return permanentFailure(err)
 	case err != nil:
-		return startFailed(false, fmt.Errorf("failed to check the mount points: %s", d.errorText(err))).err
+		return retryableFailure(fmt.Errorf("failed to check the mount points: %s", d.errorText(err)))
 	}
 	return nil
 }

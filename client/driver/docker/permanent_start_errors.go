@@ -26,13 +26,15 @@ func (d *Driver) startError(c *driver.Config, err error) error {
 		return d.rulesLost()
 	}
 	if problem := deviceError(c, text); problem != "" {
-		return startFailed(true, errors.New(problem)).err // retrying won't help until the machine is fixed
+		return permanentFailure(errors.New(problem)) // retrying won't help until the machine is fixed
 	}
 	// These errors indicate an invalid command, user or address, so they are permanent.
 	phrases := []string{"executable file not found", "no such file or directory", "permission denied",
 		"unable to find user", "cannot assign requested address"}
-	permanent := slices.ContainsFunc(phrases, func(phrase string) bool { return strings.Contains(text, phrase) })
-	return startFailed(permanent, errors.New(text)).err
+	if slices.ContainsFunc(phrases, func(phrase string) bool { return strings.Contains(text, phrase) }) {
+		return permanentFailure(errors.New(text))
+	}
+	return retryableFailure(errors.New(text))
 }
 
 func lacksChain(err error) bool {
@@ -54,8 +56,14 @@ func isNetworkError(err error) bool {
 	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(text, prefix) })
 }
 
-func startFailed(permanent bool, err error) startResult {
-	return startResult{err: &driver.StartError{Failure: model.FailureStart, Permanent: permanent, Err: err}}
+// retryableFailure returns the error of a start that may succeed the next time.
+func retryableFailure(err error) error {
+	return &driver.StartError{Failure: model.FailureStart, Err: err}
+}
+
+// permanentFailure returns the error of a start that would fail again in the same way.
+func permanentFailure(err error) error {
+	return &driver.StartError{Failure: model.FailureStart, Permanent: true, Err: err}
 }
 
 // pullError classifies a failed pull and gives it a one-line message.

@@ -69,7 +69,7 @@ func (d *Driver) checkImage(ctx context.Context, c *driver.Config, name string, 
 		i, err = d.inspectImage(ctx, name)
 	}
 	if err != nil {
-		return startFailed(false, fmt.Errorf("failed to inspect image %s: %s", name, d.errorText(err))).err
+		return retryableFailure(fmt.Errorf("failed to inspect image %s: %s", name, d.errorText(err)))
 	}
 	switch {
 	case !hasName(slices.Concat(i.RepoTags, i.RepoDigests), name):

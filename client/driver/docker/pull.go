@@ -59,8 +59,10 @@ func (d *Driver) ownImage(ctx context.Context, c *driver.Config, p driver.Progre
 	}
 	if err != nil {
 		why := strings.TrimPrefix(d.errorText(err), "no such image: "+c.Image+": ") // the prefix for an invalid name
-		return i, startFailed(errdefs.IsInvalidArgument(err) || isNotFound(err),
-			fmt.Errorf("failed to create container from %s: %s", api.ShortImage(c.Image), why)).err
+		if errdefs.IsInvalidArgument(err) || isNotFound(err) {
+			return i, permanentFailure(errCreate(c, why))
+		}
+		return i, retryableFailure(errCreate(c, why))
 	}
 	return i, nil
 }
@@ -75,16 +77,16 @@ func (d *Driver) inspectImage(ctx context.Context, name string) (image.InspectRe
 // as the pull keeps making progress.
 func (d *Driver) pullImage(ctx context.Context, c *driver.Config, name string, progress driver.Progress) error {
 	if api.IsClusterImage(name) { // Never pull a cluster image from a registry. The next start reloads it.
-		return startFailed(false, fmt.Errorf("image %s was removed while the instance was starting", name)).err
+		return retryableFailure(fmt.Errorf("image %s was removed while the instance was starting", name))
 	}
 	named, err := reference.ParseNormalizedNamed(name)
 	if err != nil {
-		return startFailed(true, fmt.Errorf("invalid image name %q: %w", name, err)).err
+		return permanentFailure(fmt.Errorf("invalid image name %q: %w", name, err))
 	}
 	c.Turn().Release()
 	before, err := d.listImages(ctx)
 	if err != nil {
-		return startFailed(false, err).err
+		return retryableFailure(err)
 	}
 	stream, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -117,8 +119,8 @@ func (d *Driver) pullImage(ctx context.Context, c *driver.Config, name string, p
 	case ctx.Err() != nil:
 		return fmt.Errorf("failed to pull %s: %w", name, ctx.Err())
 	case errors.Is(context.Cause(stream), errStalled):
-		return startFailed(false, fmt.Errorf("pull of image %s made no progress for %v; check that the registry %s is reachable from this node", api.ShortImage(name), limit,
-			reference.Domain(named))).err
+		return retryableFailure(fmt.Errorf("pull of image %s made no progress for %v; check that the registry %s is reachable from this node", api.ShortImage(name), limit,
+			reference.Domain(named)))
 	}
 	return withLoginHint(c, name, pullError(name, err, d.errorText(err)))
 }

@@ -24,7 +24,9 @@ func resolvConfOf(c *driver.Config) string {
 // file names a forwarder inside dockerd, which fails while the engine hangs or restarts. That forwarder is the fallback
 // if the file can't be used. Sidecars get the file from Docker, along with the network.
 func (d *Driver) mountResolvConf(h *container.HostConfig, c *driver.Config) {
-	if d.names.noMount.Load() || len(passedOptions(c.Options).list("dns")) > 0 {
+	site := d.site.Load() // ownBridge has asked.
+	unreadable := d.network.noMount.Load() || (site != nil && site.usernsRemap)
+	if unreadable || len(passedOptions(c.Options).list("dns")) > 0 {
 		return
 	}
 	bound := slices.ContainsFunc(h.Binds, func(entry string) bool { return hostPathDestination(entry) == resolvConf })

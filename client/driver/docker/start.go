@@ -70,7 +70,7 @@ func (d *Driver) Start(
 func (d *Driver) loadAndStart(ctx context.Context, c *driver.Config, progress driver.Progress) startResult {
 	o, err := parseOptions(c.Options)
 	if err != nil {
-		return startFailed(true, err)
+		return startResult{err: permanentFailure(err)}
 	}
 	if _, digest := api.SplitPin(c.Image); digest != "" {
 		o.forcePull = false // A pinned image never changes, so a restart needs no registry.
@@ -79,7 +79,7 @@ func (d *Driver) loadAndStart(ctx context.Context, c *driver.Config, progress dr
 		o.entrypoint = c.Console.Request.Command
 	}
 	if err := d.negotiate(ctx); err != nil {
-		return startFailed(false, err)
+		return startResult{err: retryableFailure(err)}
 	}
 	c, err = d.withClusterImages(ctx, c, progress)
 	if err != nil {
@@ -91,7 +91,7 @@ func (d *Driver) loadAndStart(ctx context.Context, c *driver.Config, progress dr
 func (d *Driver) start(ctx context.Context, c *driver.Config, o *options, progress driver.Progress) startResult {
 	c.Turn().Release() // This may be a second attempt.
 	if err := d.archive.Register(c.Key.Allocation, c.Dir); err != nil {
-		return startFailed(false, err)
+		return startResult{err: retryableFailure(err)}
 	}
 	if r, done := d.adoptByLabels(ctx, c); done {
 		return r
@@ -149,7 +149,7 @@ func (d *Driver) createAndRun(ctx context.Context, c *driver.Config, o *options,
 	}
 	if err != nil {
 		unlockVolumes()
-		return startFailed(true, err)
+		return startResult{err: permanentFailure(err)}
 	}
 	r := d.create(ctx, c, o, e, needsInit(image.Config, c, o))
 	unlockVolumes()
@@ -161,7 +161,7 @@ func (d *Driver) createAndRun(ctx context.Context, c *driver.Config, o *options,
 	}
 	if err := d.connectJobNetworks(ctx, e, r.id); err != nil {
 		d.discard(r.id)
-		return startFailed(false, err)
+		return startResult{err: retryableFailure(err)}
 	}
 	if err := d.checkDestinations(ctx, c, r.id); err != nil {
 		d.discard(r.id)
@@ -221,7 +221,7 @@ func (d *Driver) run(ctx context.Context, c *driver.Config, r *startResult) erro
 		d.noteProcess(i)
 	}
 	select {
-	case d.names.started <- struct{}{}:
+	case d.network.started <- struct{}{}:
 	default:
 	}
 	return nil
@@ -242,18 +242,23 @@ func (d *Driver) create(ctx context.Context, c *driver.Config, o *options, e *en
 		case err == nil:
 			return startResult{id: created, fresh: true}
 		case hasText(err, "does not exist: "+resolvConfOf(c)): // The agent or the engine has its own file system.
-			d.names.noMount.Store(true)
+			d.network.noMount.Store(true)
 		case errdefs.IsConflict(err):
 			if r, done := d.adopt(ctx, c, name); done {
 				return r
 			}
+		case errdefs.IsInvalidArgument(err):
+			return startResult{err: permanentFailure(errCreate(c, d.errorText(err)))}
 		default:
-			return startFailed(errdefs.IsInvalidArgument(err),
-				fmt.Errorf("failed to create container from %s: %s", api.ShortImage(c.Image), d.errorText(err)))
+			return startResult{err: retryableFailure(errCreate(c, d.errorText(err)))}
 		}
 	}
-	return startFailed(false, fmt.Errorf(
-		"failed to create container %s: another process keeps creating containers with this name", name))
+	return startResult{err: retryableFailure(fmt.Errorf(
+		"failed to create container %s: another process keeps creating containers with this name", name))}
+}
+
+func errCreate(c *driver.Config, why string) error {
+	return fmt.Errorf("failed to create container from %s: %s", api.ShortImage(c.Image), why)
 }
 
 func (d *Driver) tryCreate(c *driver.Config, o *options, e *endpoint, name string, init bool) (id string, err error) {
@@ -281,7 +286,7 @@ func (d *Driver) tryCreate(c *driver.Config, o *options, e *endpoint, name strin
 func (d *Driver) adoptByLabels(ctx context.Context, c *driver.Config) (r startResult, done bool) {
 	all, err := d.list(ctx, filters.Arg("label", labelAlloc+"="+d.text.Format(c.Key.Allocation)))
 	if err != nil {
-		return startFailed(false, errors.New(d.errorText(err))), true
+		return startResult{err: retryableFailure(errors.New(d.errorText(err)))}, true
 	}
 	for _, s := range all {
 		if h, ok := d.handle(s.ID, s.Labels); ok && h.Key == c.Key {
@@ -300,7 +305,7 @@ func (d *Driver) adopt(ctx context.Context, c *driver.Config, name string) (r st
 	}
 	if err != nil {
 		err = fmt.Errorf("failed to inspect existing container %s: %s", name, d.errorText(err))
-		return startFailed(false, err), true
+		return startResult{err: retryableFailure(err)}, true
 	}
 	want := d.labels(c, &options{})
 	matches, ours := true, i.Config.Labels[labelCluster] != ""
@@ -313,11 +318,11 @@ func (d *Driver) adopt(ctx context.Context, c *driver.Config, name string) (r st
 	}
 	if !ours {
 		err = fmt.Errorf("container %s exists but does not belong to Cube; remove it (docker rm -f %s)", name, name)
-		return startFailed(true, err), true
+		return startResult{err: permanentFailure(err)}, true
 	}
 	d.log.Info("replacing container that has mismatched labels or was never started", "container", name)
 	if err := d.removeContainer(ctx, i.ID, true); err != nil {
-		return startFailed(false, err), true
+		return startResult{err: retryableFailure(err)}, true
 	}
 	return startResult{}, false
 }

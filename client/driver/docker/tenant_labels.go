@@ -33,7 +33,7 @@ func (d *Driver) confineLabels(ctx context.Context, c *driver.Config, o *options
 		var err error
 		shared, err = d.sharesSocket(ctx, c.Access)
 		if err != nil {
-			return nil, startFailed(false, err).err
+			return nil, retryableFailure(err)
 		}
 	}
 	withheld := func(name string) bool { return steersProxy(name) || (shared && !onlyDescribes(name)) }

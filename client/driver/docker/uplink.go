@@ -48,7 +48,7 @@ func (d *Driver) inspectDefaultNetwork(ctx context.Context) (network.Inspect, er
 	if err != nil && !isNotFound(err) {
 		return found, err
 	}
-	d.names.uplinks.engineMTU.Store(int64(mtuOf(found)))
+	d.network.uplinks.engineMTU.Store(int64(mtuOf(found)))
 	return found, nil
 }
 
@@ -57,7 +57,7 @@ func (d *Driver) followUplink(ctx context.Context, b *driver.Bridge, running []c
 	if _, err := d.inspectDefaultNetwork(ctx); err != nil {
 		return err
 	}
-	u, applied := d.names.uplinks.current(), &d.names.uplinks.applied
+	u, applied := d.network.uplinks.current(), &d.network.uplinks.applied
 	err := netns.FollowBridge(b, u)
 	for _, c := range running {
 		if has, _ := applied.Load(c.ID); has != u {
@@ -98,7 +98,7 @@ func (d *Driver) applyUplink(ctx context.Context, b *driver.Bridge, id string, u
 	if err := netns.FollowContainer(namespace, a, u); err != nil {
 		return err
 	}
-	d.names.uplinks.applied.Store(id, u)
+	d.network.uplinks.applied.Store(id, u)
 	return nil
 }
 
@@ -115,7 +115,7 @@ func (d *Driver) followFromStart(ctx context.Context, e *endpoint, id string) (d
 	if e == nil || e.ownStack || len(e.jobs) > 0 {
 		return func() {}
 	}
-	u, a, applied := d.names.uplinks.current(), e.Attachment, &d.names.uplinks.applied
+	u, a, applied := d.network.uplinks.current(), e.Attachment, &d.network.uplinks.applied
 	if e.ipv6 || e.refusesIPv6 {
 		a.Address6 = netip.Addr{}
 	}

@@ -39,7 +39,7 @@ func TestUsernsRemapIsNamed(t *testing.T) {
 			"cannot share the host's network namespace when user namespaces are enabled": true,
 			"executable file not found":                                                  false,
 		} {
-			err := d.blameUsernsRemap(t.Context(), startFailed(false, errors.New(text)).err)
+			err := d.blameUsernsRemap(t.Context(), retryableFailure(errors.New(text)))
 			if strings.Contains(err.Error(), "userns-remap") != (remaps && related) {
 				t.Errorf("%s: got %v", option, err)
 			}

@@ -51,7 +51,7 @@ func (d *Driver) fillVolumes(ctx context.Context, c *driver.Config, p driver.Pro
 		}
 		if err != nil {
 			unlock()
-			return nil, startFailed(false, fmt.Errorf("failed to fill volume %s: %s", v.Name, d.errorText(err))).err
+			return nil, retryableFailure(fmt.Errorf("failed to fill volume %s: %s", v.Name, d.errorText(err)))
 		}
 	}
 	return unlock, nil

@@ -146,7 +146,7 @@ func (d *Driver) Watch(ctx context.Context, ended func(driver.Handle, driver.Exi
 	defer w.group.Wait()
 	defer w.syncTimer.Stop()
 	defer cancel()
-	if d.names.server != nil {
+	if d.network.server != nil {
 		w.group.Go(func() { d.watchFirewall(ctx) })
 	}
 	for ctx.Err() == nil {
