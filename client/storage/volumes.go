@@ -97,7 +97,7 @@ func (s *Service) SendVolume(ctx context.Context, name string) (io.ReadCloser, e
 		return nil, api.Errorf(api.CodeNotFound, "volume %.80q does not exist on node %s or cannot be moved", name,
 			s.cfg.NodeName)
 	}
-	if err := s.cfg.Volumes.CheckSend(name); err != nil {
+	if err := s.cfg.Volumes.AdmitSend(name); err != nil {
 		s.registerVolumes()
 		return nil, err
 	}
@@ -181,9 +181,9 @@ func (s *Service) CreateVolumes(j *api.Job, t *api.Task, a *instance.State) erro
 	return nil
 }
 
-// CheckVolumeData refuses to start a program on a volume that no longer has its data. Only an instance's first
+// AdmitVolumeData refuses to start a program on a volume that no longer has its data. Only an instance's first
 // container counts, because a hook may well empty a volume for the program that follows it.
-func (s *Service) CheckVolumeData(r *launch.Request, t *api.Task) error {
+func (s *Service) AdmitVolumeData(r *launch.Request, t *api.Task) error {
 	first := !r.Main.EverStarted()
 	restart := r.Instance.Ref() == r.Main.Ref() && r.Main.Status.StartedAt != 0
 	beginsRun := first || restart
@@ -196,7 +196,7 @@ func (s *Service) CheckVolumeData(r *launch.Request, t *api.Task) error {
 		if v.Reads() || machinesOwn {
 			continue
 		}
-		err := s.cfg.Volumes.CheckStart(v.Source, r.Job.ForSlot(v.Slot).BacksUp(v.Source))
+		err := s.cfg.Volumes.AdmitStart(v.Source, r.Job.ForSlot(v.Slot).BacksUp(v.Source))
 		refusal = cmp.Or(refusal, err)
 	}
 	if refusal != nil {

@@ -11,7 +11,7 @@ import (
 
 // Volumes is the node's store of volumes; see volumestore.Store.
 type Volumes interface {
-	Find() ([]api.NodeVolume, error)
+	Refresh() ([]api.NodeVolume, error)
 	FillSizes([]api.NodeVolume)
 	Missing(found []api.NodeVolume) (names []string)
 	Trash() []api.TrashedCopy
@@ -37,7 +37,7 @@ func (n *Node) FingerprintVolumes() {
 	defer n.findingVolumes.Unlock()
 	var found foundVolumes
 	var unusable, unmounted error
-	found.list, unusable = n.cfg.Volumes.Find()
+	found.list, unusable = n.cfg.Volumes.Refresh()
 	if n.cfg.Shared != nil {
 		found.shared, unmounted = n.cfg.Shared()
 	}

@@ -10,7 +10,7 @@ import (
 	"cube/api"
 )
 
-func TestFind(t *testing.T) {
+func TestRefresh(t *testing.T) {
 	root := t.TempDir()
 	for _, dir := range []string{"srv/a", "srv/b"} {
 		if err := os.MkdirAll(filepath.Join(root, dir), 0o755); err != nil {
@@ -27,7 +27,7 @@ func TestFind(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	found, err := New(t.TempDir(), static, NewGuard(nil, nil, "")).Find()
+	found, err := New(t.TempDir(), static, NewGuard(nil, nil, "")).Refresh()
 	for i := range found {
 		found[i].ID = ""
 	}

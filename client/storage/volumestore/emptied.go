@@ -13,8 +13,8 @@ import (
 // directory was swapped, or if the volume was emptied and a backup could fill it. It may start on any other empty
 // volume, because some volumes, such as spool directories, become empty in normal use.
 
-// CheckStart returns an error if a program must not start to write to the volume.
-func (s *Store) CheckStart(name string, backedUp bool) error {
+// AdmitStart decides whether a program may start to write to the volume, and records that for the servers.
+func (s *Store) AdmitStart(name string, backedUp bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r, dir := s.record(name), s.volume(name).Path
@@ -37,8 +37,8 @@ func (s *Store) CheckStart(name string, backedUp bool) error {
 	return refusal
 }
 
-// CheckSend returns an error if a move must not copy the volume's directory, because that isn't its data.
-func (s *Store) CheckSend(name string) error {
+// AdmitSend refuses a move if the volume's directory isn't its data, and records that for the servers.
+func (s *Store) AdmitSend(name string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r := s.record(name)

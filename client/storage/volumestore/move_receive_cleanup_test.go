@@ -108,14 +108,14 @@ func TestReceive(t *testing.T) {
 
 func TestRetireConfiguredVolume(t *testing.T) {
 	n := newNode(t)
-	found, err := n.s.Find()
+	found, err := n.s.Refresh()
 	succeed(t, err)
 	done := n.change(model.VolumeChange{Step: model.VolumeRetire, Name: "assets", Copy: found[0].ID})
 	n.start()
-	if found, err := n.s.Find(); len(found) != 1 || !found[0].MarkedReplaced || !found[0].Same(done.Volume) {
+	if found, err := n.s.Refresh(); len(found) != 1 || !found[0].MarkedReplaced || !found[0].Same(done.Volume) {
 		t.Errorf("the old files are not reported as replaced: %v, %v", found, err)
 	}
-	wantError(t, n.s.CheckStart("assets", false), "was replaced")
+	wantError(t, n.s.AdmitStart("assets", false), "was replaced")
 	n.change(model.VolumeChange{Step: model.VolumeRenew, Name: "assets", Copy: found[0].ID})
-	succeed(t, n.s.CheckStart("assets", false))
+	succeed(t, n.s.AdmitStart("assets", false))
 }

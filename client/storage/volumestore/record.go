@@ -42,7 +42,7 @@ type record struct {
 	unsaved bool // the file is behind, because the disk was full
 }
 
-// observed is what only the node knows about a volume's data. See CheckStart.
+// observed is what only the node knows about a volume's data. See AdmitStart.
 type observed struct {
 	Directory directoryID `json:",omitzero"`  // where the files were last seen
 	Store     directoryID `json:",omitzero"`  // the store's own directory at that time
@@ -111,7 +111,7 @@ func (s *Store) write(name string, r record) error {
 }
 
 // saveObserved stores what the node has observed. If the write fails, for example on a full disk, it keeps the record
-// in memory, and Find writes it later.
+// in memory, and Refresh writes it later.
 func (s *Store) saveObserved(name string, r record) {
 	all, _ := s.records(name)
 	if err := s.write(name, r); err != nil {

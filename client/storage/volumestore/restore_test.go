@@ -143,12 +143,12 @@ func TestReplacementSurvivesACrashAtEveryStep(t *testing.T) {
 		s.Store = New(s.dir, s.static, s.guard)
 		if done < 7 { // The disk is mounted late.
 			noError(t, os.Rename(s.data, s.data+".away"), os.Mkdir(s.data, 0o700))
-			if found, _ := s.Find(); len(found) > 0 {
+			if found, _ := s.Refresh(); len(found) > 0 {
 				t.Errorf("after %d steps, the node offers half a volume", done)
 			}
 			noError(t, os.Remove(s.data), os.Rename(s.data+".away", s.data))
 		}
-		_, err := s.Find()
+		_, err := s.Refresh()
 		noError(t, err)
 		s.want("b=new c=new")
 		s.stageTrash()

@@ -71,9 +71,10 @@ func (s *Store) SetStatic(static []api.NodeVolume) {
 	s.loaded = false // The next load reads the records of the new ones.
 }
 
-// Find returns the volumes available to tasks, sorted by name. If some volumes are unavailable, it returns a partial
-// list along with an error describing the problem.
-func (s *Store) Find() ([]api.NodeVolume, error) {
+// Refresh brings the store up to date with the disk: it finishes the restores that a crash has interrupted, and records
+// which volumes have files. That leaves the volumes that are available to tasks, sorted by name. If some are
+// unavailable, the error says why.
+func (s *Store) Refresh() ([]api.NodeVolume, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	err := s.load()
@@ -190,7 +191,7 @@ func (s *Store) CreateOnce(c model.VolumeChange) error {
 	return err
 }
 
-// Missing returns the names of the configured volumes that are not among those that Find returned.
+// Missing returns the names of the configured volumes that are not among those that Refresh returned.
 func (s *Store) Missing(found []api.NodeVolume) (names []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -22,7 +22,7 @@ type node struct {
 
 func (n *node) offers(want string) {
 	n.Helper()
-	found, err := n.s.Find()
+	found, err := n.s.Refresh()
 	var all []string
 	for _, v := range found {
 		if v.ReadOnly {
@@ -31,7 +31,7 @@ func (n *node) offers(want string) {
 		all = append(all, v.Name)
 	}
 	if got := strings.Join(all, ", "); got != want || err != nil {
-		n.Errorf("Find = %q, %v; want %q", got, err, want)
+		n.Errorf("Refresh = %q, %v; want %q", got, err, want)
 	}
 }
 
@@ -166,7 +166,7 @@ func TestUnavailableVolumes(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.s = New(volumes, []api.NodeVolume{{Name: "mine", Path: n.dir}}, NewGuard(nil, nil, ""))
-	found, err := n.s.Find()
+	found, err := n.s.Refresh()
 	if len(found) != 2 || found[0].Name != "fine" || found[1].Path != n.dir {
 		t.Errorf("it offers %+v", found)
 	}
@@ -183,7 +183,7 @@ func TestUnavailableVolumes(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.change(model.VolumeChange{Step: model.VolumeMake, Name: "gone"}) // the deleted directory is created again
-	if found, _ := n.s.Find(); len(found) != 5 {
+	if found, _ := n.s.Refresh(); len(found) != 5 {
 		t.Errorf("it offers %+v", found)
 	}
 }

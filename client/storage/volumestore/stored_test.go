@@ -31,7 +31,7 @@ func TestNewerRecordsAreRefusedAndUntouched(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	found, err := n.s.Find()
+	found, err := n.s.Refresh()
 	if len(found) > 0 || strings.Count(fmt.Sprint(err), "newer version of Cube (format 99") != 2 {
 		t.Errorf("found %+v, %v", found, err)
 	}

@@ -53,7 +53,7 @@ func (s *Starter) Prepare(ctx context.Context, r *launch.Request) (*driver.Confi
 	if err := s.Storage.CreateVolumes(r.Job, t, r.Main); err != nil {
 		return nil, err
 	}
-	if err := s.Storage.CheckVolumeData(r, t); err != nil {
+	if err := s.Storage.AdmitVolumeData(r, t); err != nil {
 		return nil, err
 	}
 	dir, err := r.PrepareDir(s.Dir, t)
