@@ -24,12 +24,12 @@ import (
 
 // hostDrivers returns a factory for the production drivers: docker, plus those that are enabled. The docker driver
 // is always included so that a node can report that Docker isn't running.
-func hostDrivers(dataDir, label string, enabled func(driver string) bool, names driver.PrivateNetwork,
+func hostDrivers(dataDir, label string, enabled func(driver string) bool, network driver.PrivateNetwork,
 	logger hclog.Logger) config.DriverFactory {
 	return func(owner driver.Owner) ([]driver.Driver, error) {
 		boot, _ := supervised.BootID() // empty if the agent can't tell
 		d, err := docker.New(docker.Config{Owner: owner, Agent: label, DataDir: filepath.Join(dataDir, "docker"),
-			Names: names, BootID: boot, Logger: logger.Named("docker")})
+			Network: network, BootID: boot, Logger: logger.Named("docker")})
 		if err != nil {
 			return nil, err
 		}

@@ -42,7 +42,7 @@ type Config struct {
 	Agent string // Agent identifies the agent even if its node ID changes. If it is empty, no orphans are reported.
 	// DataDir holds the list of pulled images and links to saved output. It must not be shared with another driver.
 	DataDir string
-	Names   driver.PrivateNetwork // If Names is nil, containers join Docker's default network.
+	Network driver.PrivateNetwork // If Network is nil, containers join Docker's default network.
 	BootID  string                // tells a reboot from a restart of the engine; see api.Node
 	Logger  hclog.Logger
 }
@@ -120,7 +120,7 @@ func newDriver(c Config, e engine) (*Driver, error) {
 		rules:       firewallRules{path: filepath.Join(c.DataDir, "firewall-seen")},
 		pulled:      loadPulledImages(c.DataDir, log),
 		procs:       procs,
-		network:     privateNetwork{server: c.Names, started: make(chan struct{}, 1)},
+		network:     privateNetwork{server: c.Network, started: make(chan struct{}, 1)},
 		negotiating: make(chan struct{}, 1), call: callTimeout, pull: pullTimeout, sync: syncInterval,
 	}
 	d.current.Store(&e)
