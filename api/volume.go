@@ -17,7 +17,7 @@ type NodeVolume struct {
 	// State is set by the servers, from the volume's row. It is empty for a directory that no job has written to.
 	State    CopyState     `json:",omitempty"`
 	ReadOnly bool          `json:",omitempty"` // ReadOnly prevents all instances from writing to the volume.
-	Made     *VolumeOrigin `json:",omitempty"` // nil if the volume is defined in the node's configuration
+	Made     *VolumeOrigin `json:",omitempty"` // see IsConfigured
 	// Namespaces lists the namespaces whose jobs may use the volume.
 	Namespaces NamespaceList `json:",omitempty"`
 	// System is set for system paths, such as /proc and Docker's socket. Such volumes cannot be moved.
@@ -33,6 +33,9 @@ type VolumeOrigin struct {
 	By string `json:",omitempty"` // "" if unknown
 	At time.Time
 }
+
+// IsConfigured reports whether the node's configuration defines the volume. Otherwise, Cube has created it.
+func (v NodeVolume) IsConfigured() bool { return v.Made == nil }
 
 // Same reports whether two volumes are equal, ignoring their contents.
 func (v NodeVolume) Same(o NodeVolume) bool {
