@@ -129,7 +129,7 @@ func (n *Node) LacksVolume(j *Job, r *VolumeRequest) Reason {
 		return reason.VolumeMissing.New(r.Source)
 	case !v.Namespaces.Allows(j.Namespace()):
 		return reason.VolumeDenied.New(r.Source, j.Namespace())
-	case v.Made == nil && j.NoHost:
+	case v.IsConfigured() && j.NoHost:
 		return reason.VolumeOnHost.New(r.Source)
 	case v.Emptied:
 		return reason.VolumeEmptied.New(r.Source)

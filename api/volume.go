@@ -41,8 +41,8 @@ func (v NodeVolume) IsConfigured() bool { return v.Made == nil }
 func (v NodeVolume) Same(o NodeVolume) bool {
 	equal := v.Name == o.Name && v.Path == o.Path && v.ReadOnly == o.ReadOnly && v.System == o.System &&
 		slices.Equal(v.Namespaces, o.Namespaces) && v.equal(o.CopyRecord)
-	if v.Made == nil || o.Made == nil {
-		return equal && v.Made == o.Made
+	if v.IsConfigured() || o.IsConfigured() {
+		return equal && v.IsConfigured() == o.IsConfigured()
 	}
 	return equal && v.Made.By == o.Made.By && v.Made.At.Equal(o.Made.At)
 }

@@ -148,7 +148,7 @@ func printMoveResult(ctx context.Context, m *wait.Monitor, cluster api.Cluster, 
 	default:
 		log(true, "Moved volume %s to %s (%s). Instances that write to the volume will now start on that node", name, move.ToName,
 			wording.Size(move.Total))
-		if move.Volume.Made == nil {
+		if move.Volume.IsConfigured() {
 			log(false, "The old files are still in %s on %s. Remove the volume from that node's configuration",
 				move.Volume.Path, move.FromName)
 		}

@@ -24,7 +24,7 @@ func TestVolumeOutput(t *testing.T) {
 			Claims: []api.VolumeClaim{
 				{Allocation: "c99f515c", Name: instance, Job: job, Access: access, Phase: api.PhaseRunning}}}
 		view.Hold.Add(access)
-		if v.Made != nil {
+		if !v.IsConfigured() {
 			view.Label.Owner = job
 		}
 		return view

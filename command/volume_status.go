@@ -82,7 +82,7 @@ func printVolume(s *cli.Session, f cli.Format, v *api.VolumeView) {
 	b.Add("Size", "%s", show.VolumeSize(v))
 	b.Add("Backup", "%s", show.LastBackup(f, v))
 	b.Add("From", "%s", cli.Printable(show.VolumeSource(v)))
-	if v.Made != nil {
+	if !v.IsConfigured() {
 		b.Add("Created", "%s", f.Ago(v.Made.At))
 	}
 	if !v.StartedEmpty.IsZero() {

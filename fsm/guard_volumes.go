@@ -267,7 +267,7 @@ func (c *comparison) removal(n *api.Node) {
 		if v.State == api.CopyReplaced && n.Status != api.NodeReady {
 			continue
 		}
-		managed := v.Made != nil || v.State != ""
+		managed := !v.IsConfigured() || v.State != ""
 		switch {
 		case len(bound) > 0 && c.before.mayHoldData(bound[0]),
 			!v.Empty && (managed || c.before.writtenBySystemJob(n, v)):

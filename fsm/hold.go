@@ -218,7 +218,7 @@ func (s *Snapshot) volumeDifferences() (found []api.VolumeDifference) {
 	}
 	for n := range s.Nodes() {
 		for _, v := range n.Volumes {
-			managed := v.Made != nil || v.Label.Owner != ""
+			managed := !v.IsConfigured() || v.Label.Owner != ""
 			if !managed || v.Empty {
 				continue
 			}

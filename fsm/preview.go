@@ -189,7 +189,7 @@ func (t *tables) PreviewRemains(namespace string) (r PreviewRemains) {
 	}
 	for _, n := range t.nodes.rows.Items() {
 		for _, v := range n.node.Volumes {
-			if v.Made != nil && slices.Equal(v.Namespaces, api.NamespaceList{namespace}) {
+			if !v.IsConfigured() && slices.Equal(v.Namespaces, api.NamespaceList{namespace}) {
 				r.Volumes = append(r.Volumes, PreviewVolume{n.id, v.Name})
 				nodes[n.id] = true
 			}
@@ -209,7 +209,7 @@ func (s *Snapshot) StrayPreviews() (found []api.Preview, possible bool) {
 	}
 	for n := range s.Nodes() {
 		for _, v := range n.Volumes {
-			if v.Made == nil || len(v.Namespaces) != 1 {
+			if v.IsConfigured() || len(v.Namespaces) != 1 {
 				continue
 			}
 			if s.isStray(v.Namespaces[0]) {
@@ -227,7 +227,7 @@ func (s *Snapshot) PreviewsOn(n *api.Node) (namespaces []string) {
 		namespaces = append(namespaces, api.NamespaceOf(row.Job))
 	}
 	for _, v := range n.Volumes {
-		if v.Made != nil && len(v.Namespaces) == 1 {
+		if !v.IsConfigured() && len(v.Namespaces) == 1 {
 			namespaces = append(namespaces, v.Namespaces[0])
 		}
 	}

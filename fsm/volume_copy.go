@@ -131,10 +131,10 @@ func (s *state) noteRejoin(n *api.Node, isNew bool) {
 		if _, state := s.VolumeOfCopy(n.ID, found.Name, found.ID); state != "" || found.ID == "" {
 			continue
 		}
-		if isNew || found.Made != nil {
+		if isNew || !found.IsConfigured() {
 			s.takeCopy(n, found, isNew)
 		}
-		if isNew && found.Made != nil {
+		if isNew && !found.IsConfigured() {
 			for _, old := range s.nodes.rows.Items() {
 				s.forgetCopy(old.id, n, found)
 			}

@@ -88,7 +88,7 @@ func (s *Snapshot) DataOnNode(n *api.Node) (out []api.VolumeData) {
 		if v.System || v.Empty {
 			continue
 		}
-		if v.Made != nil || !s.volumes.unbound(n.ID, v.Name) {
+		if !v.IsConfigured() || !s.volumes.unbound(n.ID, v.Name) {
 			out = append(out, s.VolumeData(n.ID, v.Name))
 		}
 	}

@@ -98,7 +98,7 @@ func (t *tables) onHost(node, name string) bool {
 		return false
 	}
 	v := n.node.Volume(name)
-	return v != nil && v.Made == nil
+	return v != nil && v.IsConfigured()
 }
 
 // cameFrom reports whether a binding's job came from the file or the set of j, and is no longer in it.

@@ -180,7 +180,7 @@ func (t *tables) checkAlong(c *MoveVolume, home *api.Copy) error {
 	switch {
 	case home.State == api.CopyPending:
 		return api.Errorf(api.CodeConflict, "node %[1]s has yet to create it. Try again, or give it up with 'cube volume release -node %[1]s %[2]s'", home.NodeName, c.Volume)
-	case other != nil && other.Made == nil:
+	case other != nil && other.IsConfigured():
 		return api.Errorf(api.CodeConflict, "node %s has a directory %s in its configuration: choose another node", to.node.Name, c.Volume)
 	case other != nil && !other.Empty && !slices.Contains(to.node.MovingVolumes, c.Volume):
 		return api.Errorf(api.CodeConflict, "node %[1]s has another copy of it. To put that into the trash, from where you can recover it, run 'cube volume delete -node %[1]s %[2]s'", to.node.Name, c.Volume)

@@ -396,7 +396,7 @@ func (r *request) blocksMove(to, from *api.Node) bool {
 		if b.NodeID != from.ID || !r.job.Needs(b) {
 			continue
 		}
-		if v := to.Volume(b.Volume); v != nil && (v.Made == nil || !v.Empty) {
+		if v := to.Volume(b.Volume); v != nil && (v.IsConfigured() || !v.Empty) {
 			return true
 		}
 	}

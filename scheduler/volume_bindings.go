@@ -456,7 +456,7 @@ func (r *request) mayHoldData(n *api.Node, v *api.NodeVolume, b api.VolumeBindin
 	if used {
 		return false
 	}
-	return v.Made != nil || v.Label.Owner == r.job.VolumeOwner() || v.ID == b.Copy || n.Name == b.NodeName
+	return !v.IsConfigured() || v.Label.Owner == r.job.VolumeOwner() || v.ID == b.Copy || n.Name == b.NodeName
 }
 
 // createAdvice suggests a command to create a required volume on one of the candidate nodes if no node has it yet. It

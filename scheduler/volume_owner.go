@@ -32,7 +32,7 @@ func (r *request) loadForeignVolumes(volume string) {
 		bound := r.view.state.VolumeBindingsOn(n.ID, volume)
 		own := slices.ContainsFunc(bound, func(b api.VolumeBinding) bool { return b.Job == r.job.VolumeOwner() })
 		ofOtherJobs := len(bound) > 0 && !own
-		if !ofOtherJobs || r.sharesWith(bound, v.Made == nil) {
+		if !ofOtherJobs || r.sharesWith(bound, v.IsConfigured()) {
 			continue
 		}
 		f := foreignVolume{volume: volume, owner: model.NameSeenBy(r.job.Name, bound[0].Job), left: true,
@@ -100,7 +100,7 @@ func (v *view) nameOrID(n *api.Node) string {
 // leftAdvice explains what to do about leftover data that a handover can't give to the slot. Only a node's own
 // directory can be released.
 func (r *request) leftAdvice(n *api.Node, volume, owner string) api.Reason {
-	if v := n.Volume(volume); v == nil || v.Made == nil {
+	if v := n.Volume(volume); v == nil || v.IsConfigured() {
 		return reason.LeftData.New(volume, r.view.nameOrID(n), owner)
 	}
 	return reason.Join(reason.LeftCopy.New(volume, r.view.nameOrID(n), owner), r.perInstanceAdvice())

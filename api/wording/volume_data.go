@@ -208,7 +208,7 @@ func SpareCopyProblem(node string, v *api.NodeVolume) api.Problem {
 		p.Reason += " It was last written at " + formatMoment(v.LastWrite) + "."
 	}
 	giveUp := "delete"
-	if v.Made == nil {
+	if v.IsConfigured() {
 		giveUp = "release"
 	}
 	p.Hint = fmt.Sprintf("Its files are in %s. To switch to it, run 'cube volume recover %s %.8s'. To give it up, run 'cube volume %s -node %s %[2]s'.", v.Path, v.Name, v.ID, giveUp, node)

@@ -183,7 +183,7 @@ func VolumeSource(v *api.VolumeView) string {
 	switch {
 	case v.Gone:
 		return ""
-	case v.Made == nil:
+	case v.IsConfigured():
 		return "configuration"
 	}
 	return "created by " + cmp.Or(v.Made.By, "unknown")

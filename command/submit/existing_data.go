@@ -141,7 +141,7 @@ func importedAt(v *api.VolumeView, moves []*api.VolumeMove) time.Time {
 			return m.StartedAt
 		}
 	}
-	if v.Made == nil {
+	if v.IsConfigured() {
 		return time.Time{}
 	}
 	if v.Restore == "" && v.Made.By == "Cube" {

@@ -52,7 +52,7 @@ func TestCreateVolume(t *testing.T) {
 		"-node", "nowhere", "db-data")
 	f.says(1, "must contain only lowercase letters", "volume", "create", "-node", "n1", "../db-data")
 	all := volumes()
-	if len(all) != 1 || all[0].NodeName != "n1" || all[0].Made == nil || all[0].Made.By == "" {
+	if len(all) != 1 || all[0].NodeName != "n1" || all[0].IsConfigured() || all[0].Made.By == "" {
 		t.Fatalf("volumes: %+v", all)
 	}
 	path := all[0].Path

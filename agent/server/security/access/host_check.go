@@ -80,7 +80,7 @@ func (c *HostCheck) placedOnHostVolume(j *api.Job, volume string) bool {
 	snapshot := c.snapshot()
 	onHost := func(node string) bool {
 		n := snapshot.Node(node)
-		return n != nil && n.Volume(volume) != nil && n.Volume(volume).Made == nil
+		return n != nil && n.Volume(volume) != nil && n.Volume(volume).IsConfigured()
 	}
 	for row := range snapshot.JobRows(j.Name) {
 		if onHost(row.Node) {
@@ -221,7 +221,7 @@ func (c *HostCheck) Instance(row model.AllocationRow) error {
 	t, n := j.Task(row.Task).ForSlot(row.Slot), c.snapshot().Node(row.Node)
 	for _, v := range t.Volumes {
 		// A directory stays mounted after it has been removed from the node's configuration.
-		if n == nil || n.Volume(v.Source) == nil || n.Volume(v.Source).Made == nil {
+		if n == nil || n.Volume(v.Source) == nil || n.Volume(v.Source).IsConfigured() {
 			return c.refusal(j.Name, "the host volume "+v.Source)
 		}
 	}
@@ -280,7 +280,7 @@ func (c *HostCheck) volumesOf(namespace string) map[string]volumeKinds {
 		for i := range n.Volumes {
 			if v := &n.Volumes[i]; v.Namespaces.Allows(namespace) {
 				k := names[v.Name]
-				names[v.Name] = volumeKinds{created: k.created || v.Made != nil, host: k.host || v.Made == nil}
+				names[v.Name] = volumeKinds{created: k.created || !v.IsConfigured(), host: k.host || v.IsConfigured()}
 			}
 		}
 	}

@@ -264,7 +264,7 @@ func authorizeRestore(p *api.Permissions, state *fsm.Snapshot, c *fsm.RestoreVol
 	name := c.Volume.Name
 	for _, id := range []string{c.From, c.To} {
 		n := state.Node(id)
-		foreign := n != nil && n.Volume(name) != nil && n.Volume(name).Made == nil
+		foreign := n != nil && n.Volume(name) != nil && n.Volume(name).IsConfigured()
 		for _, b := range state.VolumeBindingsOn(id, name) {
 			foreign = foreign || api.NamespaceOf(b.Job) != api.NamespaceOf(c.Backup.Job)
 		}

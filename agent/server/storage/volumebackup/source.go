@@ -182,7 +182,7 @@ func (found sources) add(s *fsm.Snapshot, v source, volume string) {
 		return
 	}
 	if n := s.Node(v.NodeID); n != nil && n.Volume(volume) != nil {
-		v.host = n.Volume(volume).Made == nil
+		v.host = n.Volume(volume).IsConfigured()
 	}
 	v.label = s.VolumeAt(v.NodeID, volume).VolumeLabel
 	if !v.active && v.isDump() {
@@ -213,7 +213,7 @@ func (v *source) check(s *fsm.Snapshot) error {
 	case n.Volume(v.Volume) == nil:
 		return failure("the volume is missing from node %s", n.Name)
 	case !n.Volume(v.Volume).Namespaces.Allows(v.job.Namespace()),
-		n.Volume(v.Volume).Made == nil && v.job.NoHost:
+		n.Volume(v.Volume).IsConfigured() && v.job.NoHost:
 		return failure("the job may not use the volume on node %s", n.Name)
 	case n.Volume(v.Volume).State.IsSpare():
 		return failure("the volume on node %s is not the current copy", n.Name)

@@ -40,7 +40,7 @@ func authorizeVolume(p *api.Permissions, c api.Capability, v *api.VolumeView) er
 	switch {
 	case p.Allows(api.CapNode, api.AllNamespaces):
 		return nil
-	case !v.Gone && v.Made == nil, slices.ContainsFunc(namespaces, isHidden):
+	case !v.Gone && v.IsConfigured(), slices.ContainsFunc(namespaces, isHidden):
 		return fmt.Errorf("volume %s is a host volume or is used by another namespace: %w", v.Name,
 			p.Require(api.CapNode, api.AllNamespaces))
 	}

@@ -74,7 +74,7 @@ func (c *catalog) delete(ctx context.Context, v *api.VolumeView, noUndo bool,
 		return nil, api.Errorf(api.CodeNotFound, "node %s no longer exists", v.NodeName)
 	case v.Move != nil:
 		return nil, api.Errorf(api.CodeConflict, "volume %s is being moved to or from node %s", v.Name, n.Name)
-	case v.Made == nil:
+	case v.IsConfigured():
 		return nil, api.Errorf(api.CodeConflict,
 			"volume %s is defined in the agent configuration on node %s and must be removed there", v.Name, n.Name)
 	case len(v.Claims) > 0:

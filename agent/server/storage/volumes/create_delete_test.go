@@ -134,7 +134,7 @@ func (w *volumeRig) text(prefix string) string {
 		for _, c := range v.Claims {
 			line += " (" + c.Name + ")"
 		}
-		if v.Made != nil {
+		if !v.IsConfigured() {
 			line += ", created by " + v.Made.By
 		}
 		if v.Gone {

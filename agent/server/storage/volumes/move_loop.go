@@ -177,7 +177,7 @@ func changeFor(m *api.VolumeMove, step model.VolumeStep) model.VolumeChange {
 		c.Restore = m.ID
 		c.NoUndo = m.Backup.NoUndo
 		c.Overwrite = m.Backup.Replace
-	} else if v.Made != nil {
+	} else if !v.IsConfigured() {
 		c.By = v.Made.By
 	}
 	return c
@@ -348,7 +348,7 @@ func (v *moveLoop) install(ctx context.Context, s *fsm.Snapshot, m *api.VolumeMo
 	from := s.Node(m.From)
 	changesNode := from != nil && m.From != m.To
 	if changesNode && !m.Backup.Off && from.Status == api.NodeReady {
-		if old := from.Volume(m.Volume.Name); old != nil && old.Made != nil {
+		if old := from.Volume(m.Volume.Name); old != nil && !old.IsConfigured() {
 			// If the old data can't go to the trash, it stays as a replaced copy.
 			done, err := v.Worker.change(ctx, m.From, changeFor(m, model.VolumeRetire))
 			if err == nil && !registered(from, done) {

@@ -347,7 +347,7 @@ func (v namer) onHost(name string) bool {
 	for n := range v.state.Nodes() {
 		missing := strings.Fields(n.Attributes[api.AttributeMissingVolumes])
 		o := n.Volume(name)
-		configured := o != nil && o.Made == nil
+		configured := o != nil && o.IsConfigured()
 		if configured || slices.Contains(missing, name) {
 			return true
 		}

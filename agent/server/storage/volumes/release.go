@@ -45,7 +45,7 @@ func (s *Service) ReleaseVolume(ctx context.Context, name string, on api.VolumeL
 		return nil, err
 	}
 	works := s.dispatcher.Reaches(s.replica.Snapshot().Node(v.NodeID))
-	if works && v.State == api.CopyCurrent && v.Made != nil {
+	if works && v.State == api.CopyCurrent && !v.IsConfigured() {
 		return nil, api.Errorf(api.CodeConflict, "volume %s on node %s is not lost. To give it to another job, use 'cube volume handover'. To start empty, stop its job and use 'cube volume delete'", name, v.NodeName)
 	}
 	if !works && len(v.Bindings) == 0 { // Only the node has anything to change.
@@ -67,13 +67,13 @@ func needsRelease(v *api.VolumeView) bool {
 	if v.NodeStatus != api.NodeReady {
 		return false
 	}
-	replacedHostVolume := v.State.IsSpare() && v.Made == nil
+	replacedHostVolume := v.State.IsSpare() && v.IsConfigured()
 	return v.Emptied || replacedHostVolume
 }
 
 // renew makes a released directory usable again: as its volume's new home, or as the machine's own.
 func (c *catalog) renew(ctx context.Context, v *api.VolumeView) error {
-	createdAndIntact := v.Made != nil && !v.Emptied
+	createdAndIntact := !v.IsConfigured() && !v.Emptied
 	if v.ID == "" || createdAndIntact {
 		return nil
 	}
@@ -86,7 +86,7 @@ func (c *catalog) renew(ctx context.Context, v *api.VolumeView) error {
 		return err
 	}
 	change := model.VolumeChange{Step: model.VolumeRenew, Name: v.Name, Copy: v.ID, Label: row.VolumeLabel}
-	if v.Made != nil {
+	if !v.IsConfigured() {
 		change.Label = v.Label
 	}
 	if _, err := worker.Volume(ctx, change); err != nil {

@@ -39,7 +39,7 @@ func (s *Service) copiesOf(j *api.Job, r api.VolumeRequest) (copies []seededCopy
 	}
 	for n := range snapshot.Nodes() {
 		for _, v := range n.Volumes {
-			usable := v.Made != nil && v.Namespaces.Allows(j.Namespace()) && !v.State.IsSpare()
+			usable := !v.IsConfigured() && v.Namespaces.Allows(j.Namespace()) && !v.State.IsSpare()
 			if usable && slices.Contains(names, v.Name) {
 				copies = append(copies, seededCopy{n, v.Name})
 			}
