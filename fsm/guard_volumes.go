@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/fsm/backupstate"
 	"cube/internal/model"
 )
 
@@ -159,7 +160,7 @@ func (c *comparison) owners(next *api.Job) {
 // endedLogs finds the continuous backups that have worked, and that a job would turn into ordinary ones.
 func (c *comparison) endedLogs(b api.VolumeBinding, m mount) {
 	row, _ := c.before.BackedUpVolumeAt(b.NodeID, b.Volume)
-	worked := slices.ContainsFunc(row.Stores, func(s VolumeStore) bool { return s.Log.Slot })
+	worked := slices.ContainsFunc(row.Stores, func(s backupstate.Store) bool { return s.Log.Slot })
 	wasContinuous := worked && b.Use.Continuous
 	becomesOrdinary := m.backedUp && !m.continuous
 	if wasContinuous && becomesOrdinary {

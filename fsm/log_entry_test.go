@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/fsm/backupstate"
 	"cube/fsm/balance"
 	"cube/fsm/deployment"
 	"cube/fsm/launch"
@@ -189,7 +190,7 @@ func everyCommand() []*Command {
 		&Resume{}, &HandOverVolume{From: "db", Source: "data", To: "new", Kind: api.VolumeOwn},
 		&ReleaseWriteLocks{Node: "n1"}, &ReleaseHostPath{Node: "n1", Path: "/srv"},
 		&ScheduleVolumeBackups{Volume: VolumeRef{Name: "data", ID: "1"}, Every: 1}, &RecordVolumeBackup{To: "/backups"},
-		&RecordVolumeLog{To: "/backups", Log: VolumeLog{On: true}},
+		&RecordVolumeLog{To: "/backups", Log: backupstate.Log{On: true}},
 		&RecordSignOfLife{Term: 2}, &RestoreVolume{From: "n1", To: "n2"},
 		&RecordRehearsal{Lineages: map[string]string{"data": "1"}},
 		&AdvanceVolumeMove{ID: "1", Stage: api.MoveCopying, Copied: 1, Total: 2},

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/fsm/backupstate"
 	"cube/internal/model"
 )
 
@@ -71,7 +72,7 @@ func volumeStory(t failer) *cluster {
 	c.ok(dbWith(withBackup))
 	first := c.run("db", 1, "n1")[0]
 	c.ok(&ScheduleVolumeBackups{Volume: c.dataOn("n1"), Every: time.Hour, Stores: []string{"/backups"}})
-	c.ok(c.backupResults(VolumeBackupResults{Synced: true, Repository: "first", Size: 7}))
+	c.ok(c.backupResults(backupstate.Results{Synced: true, Repository: "first", Size: 7}))
 	advance := func(stages ...api.VolumeMoveStage) {
 		moves := c.m.Snapshot().VolumeMoves()
 		for _, stage := range stages {

@@ -1,12 +1,12 @@
 package fsm
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/fsm/backupstate"
 	"cube/fsm/rowtree"
 )
 
@@ -42,9 +42,9 @@ type BackedUpVolume struct {
 	// Lineage names the data. A move or a restore keeps it, and a volume that starts empty gets a new one.
 	Lineage string
 	// Restore and RestoredFrom are the IDs of the latest restore into the volume, and of its backup.
-	Restore, RestoredFrom string        `json:",omitempty"`
-	RestoredMoment        string        `json:",omitempty"` // see api.VolumeRestore.Moment
-	Stores                []VolumeStore `json:",omitempty"` // immutable once stored
+	Restore, RestoredFrom string              `json:",omitempty"`
+	RestoredMoment        string              `json:",omitempty"` // see api.VolumeRestore.Moment
+	Stores                []backupstate.Store `json:",omitempty"` // immutable once stored
 	// Writer is kept for the last backup, which may come after the job was purged.
 	Writer VolumeWriter `json:",omitzero"`
 
@@ -59,61 +59,48 @@ type VolumeWriter struct {
 	Keep      int
 }
 
-// VolumeStore is the schedule and the results of a volume's backups in one store.
-type VolumeStore struct {
-	To    string
-	Every time.Duration // 0 while no running job asks for backups
-	Since time.Time     // when Every began to apply
-
-	// Stopped is when the writer stopped, while its last backup is outstanding. Every applies until that has succeeded.
-	Stopped time.Time `json:",omitzero"`
-	Log     VolumeLog `json:",omitzero"`
-	VolumeBackupResults
-}
-
-// VolumeBackupResults is what the leader has learned from its work on a store.
-type VolumeBackupResults struct {
-	// Synced is set once the results have been compared with the store. A cluster restore clears it.
-	Synced     bool   `json:",omitempty"`
-	Repository string `json:",omitempty"` // where the next backup goes; empty if it starts a new repository
-
-	LastID   string    `json:",omitempty"`
-	LastGood time.Time `json:",omitzero"`
-	Size     int64     `json:",omitempty"`
-	Dump     bool      `json:",omitempty"`
-	Moment   string    `json:",omitempty"` // of the latest backup; see rpc.BackupResult
-	Bases    LogBases  `json:",omitzero"`
-	System   uint64    `json:",omitempty"` // of the PostgreSQL in the latest backup, if that is known
-
-	// Copy and Count are the ID and the Backups of the latest backup's api.CopyRecord.
-	Copy  string `json:",omitempty"`
-	Count uint64 `json:",omitempty"`
-	// Newer is the time of a backup that has later data than the volume.
-	Newer time.Time `json:",omitzero"`
-
-	Failures int       `json:",omitempty"` // consecutive failed attempts
-	FailedAt time.Time `json:",omitzero"`
-	Error    string    `json:",omitempty"` // of the latest attempt
-
-	ReadBack   time.Time `json:",omitzero"`
-	PartsRead  int       `json:",omitempty"`
-	CheckError string    `json:",omitempty"` // why the stored data couldn't be checked
-	Damage     string    `json:",omitempty"`
-}
-
 // Store returns the entry for a store.
-func (v BackedUpVolume) Store(to string) (VolumeStore, bool) {
-	if i := slices.IndexFunc(v.Stores, func(s VolumeStore) bool { return s.To == to }); i >= 0 {
+func (v BackedUpVolume) Store(to string) (backupstate.Store, bool) {
+	if i := slices.IndexFunc(v.Stores, func(s backupstate.Store) bool { return s.To == to }); i >= 0 {
 		return v.Stores[i], true
 	}
-	return VolumeStore{To: to}, false
+	return backupstate.Store{To: to}, false
 }
 
-// Status returns the entry as the API shows it.
-func (s VolumeStore) Status() api.VolumeBackupStatus {
-	return api.VolumeBackupStatus{To: s.To, Every: s.Every, Since: s.Since, LastGood: s.LastGood, Size: s.Size,
-		Dump: s.Dump, ReadBack: s.ReadBack, Error: cmp.Or(s.Error, s.CheckError), Damage: s.Damage, Stopped: s.Stopped,
-		Log: s.logStatus(), StartedOver: s.StartedOver(), Newer: s.newerData()}
+// Undecided returns what all stores show about the volume's data. If no job asks for backups anymore, none expire, and
+// a rollback leaves nothing to decide.
+func (v BackedUpVolume) Undecided() backupstate.Undecided {
+	u := backupstate.UndecidedIn(v.Stores)
+	if v.Writer.Job == "" {
+		u.Newer = time.Time{}
+	}
+	return u
+}
+
+// TakesBackups reports whether a backup to a store may start by itself. It would hide a rollback that another store
+// has shown.
+func (v BackedUpVolume) TakesBackups(s backupstate.Store) bool {
+	return s.State().TakesBackups() && !v.Undecided().RolledBack()
+}
+
+// step returns v after an event in all its stores.
+func (v BackedUpVolume) step(e backupstate.Event) BackedUpVolume {
+	v.Stores = slices.Clone(v.Stores)
+	for i, store := range v.Stores {
+		v.Stores[i] = backupstate.Step(store, e)
+	}
+	return v
+}
+
+// stepIn returns v after an event in one store.
+func (v BackedUpVolume) stepIn(to string, e backupstate.Event) BackedUpVolume {
+	v.Stores = slices.Clone(v.Stores)
+	for i, store := range v.Stores {
+		if store.To == to {
+			v.Stores[i] = backupstate.Step(store, e)
+		}
+	}
+	return v
 }
 
 func newBackedUpVolumes() rowtree.Tree[BackedUpVolume] {
@@ -137,15 +124,6 @@ func (s *state) putBackedUp(v BackedUpVolume) {
 	s.touch(WatchKey{Table: TableVolumes})
 }
 
-// changeStores stores v with change applied to each of its entries.
-func (s *state) changeStores(v BackedUpVolume, change func(*VolumeStore)) {
-	v.Stores = slices.Clone(v.Stores)
-	for i := range v.Stores {
-		change(&v.Stores[i])
-	}
-	s.putBackedUp(v)
-}
-
 // ScheduleVolumeBackups sets how often a volume is backed up, and to which stores.
 type ScheduleVolumeBackups struct {
 	Volume VolumeRef
@@ -161,18 +139,16 @@ func (c *ScheduleVolumeBackups) apply(s *state, _ string) Result {
 	if old.Ref != c.Volume { // It has given up its home in the meantime.
 		return s.done()
 	}
+	var e backupstate.Event = backupstate.Scheduled{Every: c.Every, At: s.time()}
+	if c.Last {
+		e = backupstate.WriterStopped{At: s.time()}
+	}
 	v := old
 	v.Writer = c.Writer
 	v.Stores = nil
 	for _, to := range c.Stores {
 		store, _ := old.Store(to)
-		switch {
-		case !c.Last || store.Every == 0:
-			store.setInterval(c.Every, s.time())
-		case store.Stopped.IsZero():
-			store.Stopped = s.time()
-		}
-		v.Stores = append(v.Stores, store)
+		v.Stores = append(v.Stores, backupstate.Step(store, e))
 	}
 	s.putBackedUp(v)
 	return s.done()
@@ -180,25 +156,13 @@ func (c *ScheduleVolumeBackups) apply(s *state, _ string) Result {
 
 // Changes reports whether the command would change the volume's row.
 func (c *ScheduleVolumeBackups) Changes(v BackedUpVolume) bool {
-	unchanged := func(s VolumeStore, to string) bool {
+	unchanged := func(s backupstate.Store, to string) bool {
 		if !s.Stopped.IsZero() {
 			return s.To == to && c.Last
 		}
 		return s.To == to && s.Every == c.Every
 	}
 	return v.Writer != c.Writer || !slices.EqualFunc(v.Stores, c.Stores, unchanged)
-}
-
-func (s *VolumeStore) setInterval(every time.Duration, now time.Time) {
-	// A shorter interval must not make a backup overdue at once.
-	if s.Every == 0 || every < s.Every {
-		s.Since = now
-	}
-	s.Stopped = time.Time{}
-	s.Every = every
-	if every == 0 {
-		s.Failures, s.Error = 0, ""
-	}
 }
 
 // maxBackupError is the maximum size of a stored error, in bytes.
@@ -210,9 +174,8 @@ type RecordVolumeBackup struct {
 	Volume           VolumeRef
 	Lineage, Restore string // as in the row when the work began
 	To               string
-	Results          VolumeBackupResults
-	// LastFor is the VolumeStore.Stopped whose last backup the work has made, if any.
-	LastFor time.Time `json:",omitzero"`
+	Results          backupstate.Results
+	LastFor          time.Time `json:",omitzero"` // see backupstate.Recorded
 	// Decided is set if the user has accepted a rollback, and a backup has that data. It holds for all stores.
 	Decided bool `json:",omitempty"`
 }
@@ -228,19 +191,11 @@ func (c *RecordVolumeBackup) apply(s *state, _ string) Result {
 	for _, text := range []*string{&r.Error, &r.CheckError, &r.Damage} {
 		*text = brief.Text(*text, maxBackupError)
 	}
-	if old.Every == 0 { // No later attempt would clear the failure.
-		r.Failures, r.Error = 0, ""
+	v = v.stepIn(c.To, backupstate.Recorded{Results: r, LastFor: c.LastFor, At: s.time()})
+	if c.Decided {
+		v = v.step(backupstate.Accepted{})
 	}
-	s.changeStores(v, func(store *VolumeStore) {
-		if store.To == c.To {
-			store.VolumeBackupResults = r
-			store.finishLast(c.LastFor, s.time())
-		}
-		if c.Decided {
-			store.Newer = time.Time{}
-			store.Log.RolledBack = time.Time{}
-		}
-	})
+	s.putBackedUp(v)
 	backupChanged := r.LastID != old.LastID || r.Damage != old.Damage
 	if backupChanged && s.VolumeData(v.NodeID, v.Volume).Lost {
 		s.resourcesFreed() // The advice in the slot's blocked evaluation depends on whether there is a good backup.
@@ -248,11 +203,26 @@ func (c *RecordVolumeBackup) apply(s *state, _ string) Result {
 	return s.done()
 }
 
-// finishLast ends the schedule, unless the writer has run again since it stopped at the given time.
-func (s *VolumeStore) finishLast(stopped, now time.Time) {
-	if !stopped.IsZero() && stopped.Equal(s.Stopped) {
-		s.setInterval(0, now)
+// RecordVolumeLog stores the health of a continuous backup. It fails if the volume has been released or
+// restored in the meantime.
+type RecordVolumeLog struct {
+	Volume           VolumeRef
+	Lineage, Restore string
+	To               string
+	Log              backupstate.Log
+}
+
+func (c *RecordVolumeLog) apply(s *state, _ string) Result {
+	v, _ := s.BackedUpVolume(c.Volume)
+	_, ok := v.Store(c.To)
+	sameData := v.Lineage == c.Lineage && v.Restore == c.Restore
+	if !ok || !sameData {
+		return refused(s.index, api.Errorf(api.CodeConflict, "volume %s was released or restored", c.Volume.Name))
 	}
+	l := c.Log
+	l.Error = brief.Text(l.Error, maxBackupError)
+	s.putBackedUp(v.stepIn(c.To, backupstate.LogRecorded{Log: l}))
+	return s.done()
 }
 
 // updateBackups adjusts a volume's backups to a change of its row.
@@ -274,65 +244,40 @@ func (s *state) updateBackups(old, now api.Volume) {
 		return
 	}
 	if found.Restore != "" && found.Restore != v.Restore { // It was restored after the cluster's snapshot.
-		s.restartBackups(v, found.Restore, VolumeBackupResults{})
+		s.restartBackups(v, found.Restore, backupstate.Latest{})
 	}
 }
 
-// noteRollbacks compares the volumes of an agent that has just started with their latest backups. The leader does the
-// same with the stores, which know better. But one may be out of reach, while a move or a backup hides the rollback.
+// noteRollbacks compares the volumes of an agent that has just started with their latest backups.
 func (s *state) noteRollbacks(n, old *api.Node) {
 	if old == nil || old.Incarnation == n.Incarnation { // An agent's later reports may lag behind a backup.
 		return
 	}
 	for _, found := range n.Volumes {
 		v, _ := s.BackedUpVolumeAt(n.ID, found.Name)
-		isAhead := func(store VolumeStore) bool { return store.Copy == found.ID && store.Count > found.Backups }
-		if !slices.ContainsFunc(v.Stores, isAhead) {
-			continue
+		isAhead := func(store backupstate.Store) bool { return store.IsAheadOf(found.CopyRecord) }
+		if slices.ContainsFunc(v.Stores, isAhead) {
+			s.putBackedUp(v.step(backupstate.AgentStarted{OnNode: found.CopyRecord}))
 		}
-		s.changeStores(v, func(store *VolumeStore) {
-			if isAhead(*store) {
-				store.Newer = store.LastGood
-			}
-		})
 	}
 }
 
-// markBackupsOutdated marks the results in a restored snapshot as outdated, and makes the next backups start new
-// repositories. The backups from before the restore are then never deleted, and a test restore never writes to the
-// repositories of the original cluster.
 func (s *state) markBackupsOutdated() {
 	for _, v := range s.volumes.backups.Items() {
-		s.changeStores(v, func(store *VolumeStore) {
-			store.Since = s.time()
-			store.Synced = false
-			if store.Log.On && store.Log.Until.IsZero() {
-				store.Log.Until = store.LastGood
-			}
-			store.Repository = ""
-			store.Failures, store.Error = 0, ""
-		})
+		s.putBackedUp(v.step(backupstate.ClusterRestored{At: s.time()}))
 	}
 }
 
-// retryVolumeBackups ends the delays after failures in a store. The errors stay until a backup succeeds.
 func (s *state) retryVolumeBackups(to string) {
 	for _, v := range s.volumes.backups.Items() {
-		s.changeStores(v, func(store *VolumeStore) {
-			if store.To == to {
-				store.FailedAt = time.Time{}
-			}
-		})
+		s.putBackedUp(v.stepIn(to, backupstate.Reconfigured{}))
 	}
 }
 
 func (s *state) rewindVolumeBackups(r rewind) {
 	for _, v := range s.volumes.backups.Items() {
 		r.past(&v.Rehearsals.Passed.Time, &v.Rehearsals.Failed.Time, &v.Rehearsals.Undecided.Time)
-		s.changeStores(v, func(store *VolumeStore) {
-			r.past(&store.Since, &store.LastGood, &store.FailedAt, &store.ReadBack, &store.Stopped,
-				&store.Log.Until, &store.Log.Gap, &store.Log.RolledBack, &store.Newer, &store.Bases.Since)
-		})
+		s.putBackedUp(v.step(backupstate.ClockRewound{Correct: r.past}))
 	}
 }
 
@@ -357,7 +302,7 @@ func (t *tables) VolumeBackups(nodeID, volume string) (out []api.VolumeBackupSta
 	v, _ := t.BackedUpVolumeAt(nodeID, volume)
 	for _, store := range v.Stores {
 		status := store.Status()
-		if !v.RolledBack() {
+		if !v.Undecided().RolledBack() {
 			status.Newer = time.Time{}
 		}
 		out = append(out, status)

@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/fsm/backupstate"
 )
 
 func copyOn(node string) string { return "copy-" + node }
@@ -20,16 +21,16 @@ func (c *cluster) dataOn(node string) VolumeRef {
 func backedUpCluster(t *testing.T) *cluster {
 	c := boundCluster(t)
 	c.ok(&ScheduleVolumeBackups{Volume: c.dataOn("n1"), Every: time.Hour, Stores: []string{"/backups"}})
-	c.ok(c.backupResults(VolumeBackupResults{Synced: true, Repository: "first", Size: 7}))
+	c.ok(c.backupResults(backupstate.Results{Synced: true, Repository: "first", Size: 7}))
 	return c
 }
 
-func (c *cluster) backupResults(r VolumeBackupResults) *RecordVolumeBackup {
+func (c *cluster) backupResults(r backupstate.Results) *RecordVolumeBackup {
 	v, _ := c.m.Snapshot().BackedUpVolume(c.dataOn("n1"))
 	return &RecordVolumeBackup{Volume: v.Ref, Lineage: v.Lineage, To: "/backups", Results: r}
 }
 
-func (c *cluster) backupStore(node string) VolumeStore {
+func (c *cluster) backupStore(node string) backupstate.Store {
 	v, _ := c.m.Snapshot().BackedUpVolume(c.dataOn(node))
 	store, _ := v.Store("/backups")
 	return store
@@ -81,7 +82,7 @@ func TestReleaseEndsTheBackups(t *testing.T) {
 func TestClusterRestoreEndsRepositories(t *testing.T) {
 	c := backedUpCluster(t)
 	c.ok(&RaiseEpoch{})
-	equal(t, "results", c.backupStore("n1").VolumeBackupResults, VolumeBackupResults{Size: 7})
+	equal(t, "results", c.backupStore("n1").Results, backupstate.Results{Size: 7})
 }
 
 func TestRestoreOnlyDisplacesALostNode(t *testing.T) {
@@ -106,7 +107,7 @@ func TestRestoreOnlyDisplacesALostNode(t *testing.T) {
 
 func TestRestoreStopsInstancesAfterTheCheck(t *testing.T) {
 	c := backedUpCluster(t)
-	id, late := c.live("db")[0], c.backupResults(VolumeBackupResults{Repository: "first"})
+	id, late := c.live("db")[0], c.backupResults(backupstate.Results{Repository: "first"})
 	stage := c.startRestore("n1", "n1", api.LossReplaced)
 	row, _ := c.m.Snapshot().Row(id)
 	equal(t, "during the check", row.Desired, api.DesiredRun)
@@ -144,6 +145,6 @@ func TestEndingAWorkingLogNeedsConsent(t *testing.T) {
 	reverted := withBackupsOf(ordinary, c.m.Snapshot().Job("db"))
 	equal(t, "after an automatic revert", reverted[0].Volumes[0].Backup.Continuous, "postgres")
 	c.ok(&RecordVolumeLog{Volume: c.dataOn("n1"), Lineage: copyOn("n1"), To: "/backups",
-		Log: VolumeLog{On: true, Slot: true}})
+		Log: backupstate.Log{On: true, Slot: true}})
 	c.applyExpectingLoss(dbWith(withBackup), api.LossContinuous)
 }

@@ -340,7 +340,7 @@ func (t *tables) checkMovedVolume(c *MoveVolume) error {
 		return api.Errorf(api.CodeConflict, "volume %s is already on node %s", c.Volume, to.node.Name)
 	case v.Emptied || v.State.IsSpare():
 		return api.Errorf(api.CodeConflict, "volume %[1]s on node %[2]s was emptied or replaced. See 'cube volume status %[1]s'", c.Volume, from.node.Name)
-	case backups.RolledBack(): // Nothing would show that the new copy is older than the backups.
+	case backups.Undecided().RolledBack(): // Nothing would show that the new copy is older than the backups.
 		return api.Errorf(api.CodeConflict, "volume %s has older data than its backup. First decide which to keep: see 'cube status'", c.Volume)
 	case v.System:
 		return api.Errorf(api.CodeConflict, "volume %s is a system path and cannot be moved", c.Volume)

@@ -5,6 +5,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/fsm/backupstate"
 )
 
 // RestoreVolume starts a move whose source is a backup. It locks the volume on both nodes, but stops no instance until
@@ -204,17 +205,10 @@ func (t *tables) mayTakeOver(m *api.VolumeMove, stage api.VolumeMoveStage) bool 
 
 // restartBackups keeps the schedule of a restored volume, but drops the results of its previous data. from is the
 // backup that the volume was restored from, or zero.
-func (s *state) restartBackups(v BackedUpVolume, restore string, from VolumeBackupResults) {
+func (s *state) restartBackups(v BackedUpVolume, restore string, from backupstate.Latest) {
 	v = BackedUpVolume{VolumeHome: v.VolumeHome, Lineage: v.Lineage, Restore: restore, RestoredFrom: from.LastID,
 		RestoredMoment: from.Moment, Stores: v.Stores}
-	s.changeStores(v, func(store *VolumeStore) {
-		old := *store
-		*store = VolumeStore{To: old.To, Every: old.Every, Since: s.time(),
-			Log: VolumeLog{On: old.Log.On, Starting: old.Log.On, Slot: old.Log.Slot}}
-		if !old.LastGood.IsZero() && old.Damage == "" { // The leader asks the store in a moment.
-			store.VolumeBackupResults = from
-		}
-	})
+	s.putBackedUp(v.step(backupstate.VolumeRestored{From: from, At: s.time()}))
 }
 
 func (s *state) noteRestore(m *api.VolumeMove, restored VolumeRef) {
@@ -223,9 +217,9 @@ func (s *state) noteRestore(m *api.VolumeMove, restored VolumeRef) {
 		return
 	}
 	v.Lineage = m.Backup.Lineage
-	var from VolumeBackupResults
+	var from backupstate.Latest
 	if m.Backup.Source == api.FromBackup {
-		from = VolumeBackupResults{LastID: m.Backup.ID, Moment: m.Backup.Moment, Size: m.Total,
+		from = backupstate.Latest{LastID: m.Backup.ID, Moment: m.Backup.Moment, Size: m.Total,
 			LastGood: api.Earliest(m.Backup.Time, s.time())}
 	}
 	s.restartBackups(v, m.ID, from)

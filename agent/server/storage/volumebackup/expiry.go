@@ -12,6 +12,7 @@ import (
 	"cube/agent/server/storage/backup"
 	"cube/api"
 	"cube/api/brief"
+	"cube/fsm/backupstate"
 	"cube/internal/lib/restic"
 )
 
@@ -130,7 +131,7 @@ func (r *run) deleteExpired(ctx context.Context, repo repository) error {
 			return err
 		}
 		r.backups = where(r.backups, func(m *manifest) bool { return !repo.holds(m) || slices.Contains(staying, m) })
-		r.status.Bases = r.logBases()
+		r.step(backupstate.Pruned{Bases: r.logBases()})
 		return r.trimLogs(ctx, repo, backups)
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"cube/agent/server/storage/backup"
 	"cube/agent/server/storage/walarchive"
 	"cube/fsm"
+	"cube/fsm/backupstate"
 	"cube/internal/lib/backoff"
 	"cube/internal/lib/pgwal"
 	"cube/internal/lib/restic"
@@ -115,12 +116,12 @@ func (c *controlFile) Write(p []byte) (int, error) {
 
 // baseDue reports whether a working log needs a base backup before the next scheduled backup. Each backup reads the
 // database, so a log that keeps breaking gets them less and less often.
-func (s *Service) baseDue(v fsm.BackedUpVolume, from *source, row fsm.VolumeStore) bool {
+func (s *Service) baseDue(v fsm.BackedUpVolume, from *source, row backupstate.Store) bool {
 	f := s.follower(logKeyOf(v, row.To))
 	if f == nil || from == nil {
 		return false
 	}
-	if !from.active || row.Undecided() || v.RolledBack() {
+	if !from.active || !v.TakesBackups(row) {
 		return false
 	}
 	logCurrent := row.Log.Archive != "" && row.Log.Until.IsZero()
@@ -143,7 +144,7 @@ func (s *Service) baseDue(v fsm.BackedUpVolume, from *source, row fsm.VolumeStor
 }
 
 // countBase notes an attempt that baseDue has asked for.
-func (s *Service) countBase(v fsm.BackedUpVolume, row fsm.VolumeStore) {
+func (s *Service) countBase(v fsm.BackedUpVolume, row backupstate.Store) {
 	if f := s.follower(logKeyOf(v, row.To)); f != nil {
 		f.mu.Lock()
 		defer f.mu.Unlock()
@@ -186,15 +187,15 @@ func ownLogsOf(backups []*manifest) (names []string) {
 	return names
 }
 
-func (r *run) logBases() fsm.LogBases {
+func (r *run) logBases() backupstate.Bases {
 	present := where(r.backups, func(m *manifest) bool {
 		return m.hasPresentData(r.volume) && !m.Damaged
 	})
 	names := archivesOf(present)
 	if len(names) == 0 {
-		return fsm.LogBases{}
+		return backupstate.Bases{}
 	}
-	return fsm.LogBases{Archive: names[0], Since: oldestBase(present, names[0], r.now()).Log.Complete,
+	return backupstate.Bases{Archive: names[0], Since: oldestBase(present, names[0], r.now()).Log.Complete,
 		Latest: present[0].Log != nil}
 }
 

@@ -11,6 +11,7 @@ import (
 	"cube/agent/server/storage/walarchive"
 	"cube/api"
 	"cube/fsm"
+	"cube/fsm/backupstate"
 	"cube/internal/lib/pgwal"
 	"cube/internal/lib/restic"
 	"cube/internal/lib/signal"
@@ -167,12 +168,13 @@ func (s *Service) backUpOn(ctx context.Context, r *run, from *source, node *api.
 		}
 		defer r.base.session.Close()
 		state := s.replica.Snapshot() // The round that the base has waited for may have found a rollback.
-		if row, _ := state.BackedUpVolume(r.volume.Ref); row.RolledBack() && !r.acceptsLoss {
+		if row, _ := state.BackedUpVolume(r.volume.Ref); row.Undecided().RolledBack() && !r.acceptsLoss {
 			return nil, errRolledBack(state, r.volume)
 		}
 		return r.backUp(ctx, from, node, call, progress)
 	}
-	before, gaveWay := r.status, false
+	before := r.status.Attempts
+	gaveWay := false
 	m, err := r.backUp(ctx, from, node, func(ctx context.Context, order rpc.BackupOrder, h http.Handler,
 		progress func(api.VolumeBackupProgress)) (*rpc.BackupResult, error) {
 		var watching sync.WaitGroup
@@ -188,7 +190,7 @@ func (s *Service) backUpOn(ctx context.Context, r *run, from *source, node *api.
 		return result, err
 	}, progress)
 	if gaveWay { // Nothing has failed: the log goes on, and a base follows.
-		r.status.Failures, r.status.Error = before.Failures, before.Error
+		r.step(backupstate.GaveWay{Before: before})
 	}
 	return m, err
 }

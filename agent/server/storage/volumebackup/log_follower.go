@@ -17,6 +17,7 @@ import (
 	"cube/agent/server/storage/walarchive"
 	"cube/api"
 	"cube/fsm"
+	"cube/fsm/backupstate"
 	"cube/internal/lib/backoff"
 	"cube/internal/lib/pgwal"
 	"cube/internal/lib/share"
@@ -53,7 +54,7 @@ func (s *Service) followLogs(ctx context.Context, running *sync.WaitGroup, v fsm
 		}
 		continuous := from != nil && from.policy.Continuous != ""
 		ended := continuous && !from.active && !store.Log.Until.IsZero()
-		turnedOff := !continuous && store.Log == (fsm.VolumeLog{System: store.Log.System})
+		turnedOff := !continuous && store.Log == (backupstate.Log{System: store.Log.System})
 		if ended || turnedOff {
 			continue
 		}
@@ -90,10 +91,10 @@ type follower struct {
 	recording share.Pool
 	reported  time.Time // when the row was last written; guarded by recording
 
-	mu       sync.Mutex    // guards the fields below
-	log      fsm.VolumeLog // health derives Until and Error
-	stored   time.Time     // the store has all commits up to this moment
-	began    time.Time     // lag before this time is not the log's problem
+	mu       sync.Mutex      // guards the fields below
+	log      backupstate.Log // changed by step; health derives Until and Error
+	stored   time.Time       // the store has all commits up to this moment
+	began    time.Time       // lag before this time is not the log's problem
 	last     round
 	gap      string // why the latest archive ended
 	bases    int    // backups that the log has asked for in quick succession
@@ -265,7 +266,8 @@ func (f *follower) store(ctx context.Context, to store, prefix string, r *round)
 		done, err := f.writer.Copy(ctx, read, b.End, b.Complete)
 		r.behind = !done
 		if errors.Is(err, walarchive.ErrOtherHistory) {
-			f.noteRollback(b.Archive)
+			f.step(backupstate.LogDiverged{Archive: b.Archive, At: f.service.replica.Time().UTC()})
+			_ = f.save() // The next report tries again.
 		}
 		r.stored = f.writer.End()
 		return err
@@ -277,7 +279,8 @@ func (f *follower) store(ctx context.Context, to store, prefix string, r *round)
 	}
 	f.writer = w
 	r.stored = w.End()
-	return f.change(func(l *fsm.VolumeLog) { l.Archive = b.Archive })
+	f.step(backupstate.ArchiveStarted{Name: b.Archive})
+	return f.save()
 }
 
 // resume finds the end of the archive. It comes first, so that a new leader knows that even if the database is gone.
@@ -322,13 +325,14 @@ func (f *follower) connect(ctx context.Context, to store, from *source) (err err
 			if err := to.leads(ctx); err != nil {
 				return err
 			}
-			return f.change(func(l *fsm.VolumeLog) { l.Slot, l.Starting = true, false })
+			f.step(backupstate.SlotAccepted{})
+			return f.save()
 		}})
+	if err == nil {
+		f.step(backupstate.DatabaseAnswered{System: f.database.System})
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if err == nil {
-		f.log.System = f.database.System
-	}
 	if err == walarchive.ErrNotPostgreSQL && f.log.Slot { // It has answered before, so it is probably crashing.
 		return fmt.Errorf("PostgreSQL does not answer: see 'cube task logs %s'", from.job.Name)
 	}
@@ -422,30 +426,19 @@ func (f *follower) archive() string {
 
 // endArchive records a gap. The next round starts another archive, which then needs a backup.
 func (f *follower) endArchive(name string, why error) {
-	v, _, _ := f.find()
-	row, _ := v.Store(f.key.to)
-	_ = f.change(func(l *fsm.VolumeLog) { // The next report tries again.
-		if name == "" || l.Archive != name {
-			return
-		}
-		l.Archive = ""
-		if !l.Gap.IsZero() && row.Bases.Archive != name {
-			return // The previous gap is still open.
-		}
-		l.Gap = cmp.Or(f.stored, f.began)
-		if broken, ok := errors.AsType[*walarchive.BrokenError](why); ok && !broken.Until.IsZero() {
-			l.Gap = broken.Until
-		}
-		f.gap = ": " + why.Error()
-	})
-}
-
-// noteRollback records that the database doesn't continue an archive, if a restore could bring back what it lacks.
-func (f *follower) noteRollback(archive string) {
-	v, _, _ := f.find()
-	if row, _ := v.Store(f.key.to); row.Bases.Archive == archive {
-		_ = f.change(func(l *fsm.VolumeLog) { l.RolledBack = f.service.replica.Time().UTC() }) // See endArchive.
+	row := f.row()
+	f.mu.Lock()
+	e := backupstate.ArchiveEnded{Name: name, Until: cmp.Or(f.stored, f.began)}
+	if broken, ok := errors.AsType[*walarchive.BrokenError](why); ok && !broken.Until.IsZero() {
+		e.Until = broken.Until
 	}
+	row.Log = f.log
+	if e.OpensGap(row) {
+		f.gap = ": " + why.Error()
+	}
+	f.log = backupstate.Step(row, e).Log
+	f.mu.Unlock()
+	_ = f.save() // The next report tries again.
 }
 
 func (f *follower) merge(ctx context.Context) {
@@ -474,7 +467,7 @@ func (f *follower) merge(ctx context.Context) {
 // turnOff drops the slots of a database whose backups are no longer continuous. The row keeps System, because a purged
 // job still gets its last backup.
 func (f *follower) turnOff(ctx context.Context, v fsm.BackedUpVolume) {
-	err := f.record(v, fsm.VolumeLog{Slot: f.log.Slot, System: f.log.System})
+	err := f.record(v, backupstate.Log{Slot: f.log.Slot, System: f.log.System})
 	if err != nil || !f.log.Slot {
 		return
 	}
@@ -485,7 +478,7 @@ func (f *follower) turnOff(ctx context.Context, v fsm.BackedUpVolume) {
 			err := walarchive.DropSlots(attempt, f.service.instance(row))
 			cancel()
 			if err == nil {
-				_ = f.record(v, fsm.VolumeLog{System: f.log.System}) // The next follower tries again.
+				_ = f.record(v, backupstate.Log{System: f.log.System}) // The next follower tries again.
 				return
 			}
 			signal.Wait(ctx, f.wake, time.Now().Add(refusalRetry))
@@ -495,7 +488,7 @@ func (f *follower) turnOff(ctx context.Context, v fsm.BackedUpVolume) {
 
 // report records the log's health, and tells whether there is more to follow.
 func (f *follower) report() bool {
-	_ = f.change(func(*fsm.VolumeLog) {}) // The next call tries again.
+	_ = f.save() // The next call tries again.
 	v, from, _ := f.find()
 	row, _ := v.Store(f.key.to)
 	if from == nil {
@@ -508,14 +501,28 @@ func (f *follower) report() bool {
 	return from.active || running || row.Log.Until.IsZero()
 }
 
-// change edits the log, and brings the row up to date.
-func (f *follower) change(edit func(*fsm.VolumeLog)) error {
+func (f *follower) row() backupstate.Store {
+	v, _, _ := f.find()
+	row, _ := v.Store(f.key.to)
+	return row
+}
+
+// step changes the follower's copy of the log.
+func (f *follower) step(e backupstate.Event) {
+	row := f.row()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	row.Log = f.log
+	f.log = backupstate.Step(row, e).Log
+}
+
+// save brings the row up to date.
+func (f *follower) save() error {
 	_ = f.recording.Wait(context.Background(), "", share.Each(1)) // Only the context could fail it.
 	defer f.recording.Release("", 1)
 	v, from, _ := f.find()
 	row, _ := v.Store(f.key.to)
 	f.mu.Lock()
-	edit(&f.log)
 	l := f.health(row, f.service.replica.Time())
 	f.mu.Unlock()
 	if from == nil {
@@ -524,7 +531,7 @@ func (f *follower) change(edit func(*fsm.VolumeLog)) error {
 	return f.record(v, l)
 }
 
-func (f *follower) record(v fsm.BackedUpVolume, l fsm.VolumeLog) error {
+func (f *follower) record(v fsm.BackedUpVolume, l backupstate.Log) error {
 	l.Until, l.Gap = l.Until.UTC(), l.Gap.UTC()
 	if row, _ := v.Store(f.key.to); row.Log == l {
 		return nil
@@ -536,7 +543,7 @@ func (f *follower) record(v fsm.BackedUpVolume, l fsm.VolumeLog) error {
 }
 
 // health returns what the row should say. f.mu must be held.
-func (f *follower) health(row fsm.VolumeStore, now time.Time) fsm.VolumeLog {
+func (f *follower) health(row backupstate.Store, now time.Time) backupstate.Log {
 	l := f.log
 	l.On = true
 	l.Starting = l.Starting || !l.Slot
@@ -553,14 +560,14 @@ func (f *follower) health(row fsm.VolumeStore, now time.Time) fsm.VolumeLog {
 	return l
 }
 
-func (f *follower) problem(row fsm.VolumeStore, now time.Time) string {
+func (f *follower) problem(row backupstate.Store, now time.Time) string {
 	err, behind := f.last.err, now.Sub(f.stored) > api.MaxLogLag
 	stalled := now.Sub(api.Latest(f.stored, f.began)) > logPatience
 	gap := "the log has a gap from " + formatMoment(f.log.Gap) + " until the next backup" + f.gap
 	row.Log.System = f.log.System
 	hasBase := f.log.Archive != "" && row.Bases.Archive == f.log.Archive
 	switch {
-	case row.StartedOver():
+	case row.Undecided().StartedOver:
 		return startedOver + ": see 'cube status'"
 	case !f.log.Gap.Equal(row.Log.Gap): // The notification gets this text.
 		return gap

@@ -13,6 +13,7 @@ import (
 	"cube/agent/server/storage/walarchive"
 	"cube/api"
 	"cube/fsm"
+	"cube/fsm/backupstate"
 	"cube/internal/lib/pgwal"
 )
 
@@ -94,8 +95,8 @@ func TestWhichDataARestoreGets(t *testing.T) {
 }
 
 func TestLogHealth(t *testing.T) {
-	row := fsm.VolumeStore{Log: fsm.VolumeLog{On: true, Slot: true, Archive: "a"}}
-	row.Bases = fsm.LogBases{Archive: "a", Since: second(0)}
+	row := backupstate.Store{Log: backupstate.Log{On: true, Slot: true, Archive: "a"}}
+	row.Bases = backupstate.Bases{Archive: "a", Since: second(0)}
 	f := &follower{log: row.Log, began: second(0)}
 	expect := func(when string, now int, current bool, problem string) {
 		t.Helper()
@@ -140,19 +141,19 @@ func TestNewDatabaseGetsNoBackupWithoutConsent(t *testing.T) {
 	r.status.Every, r.status.Log.System = time.Hour, 2
 	fault, _ := api.WorstBackupFault([]api.VolumeBackupStatus{r.status.Status()}, r.now())
 	equal(t, "the fault", fault, api.BackupStartedOver)
-	equal(t, "a backup is due", backupDue(nil, running, r.status, r.now()), false)
+	equal(t, "a backup is due", backupDue(fsm.New().Snapshot(), running, r.status, r.now()), false)
 	fails(t, r.settleSystem(m, &source{}, 0), "started over")
 	succeeds(t, r.settleSystem(m, running, 1))
 
 	added := testRun(t)
 	added.status.To = "another store"
-	added.volume.Stores = []fsm.VolumeStore{r.status}
+	added.volume.Stores = []backupstate.Store{r.status}
 	fails(t, added.settleSystem(m, running, 2), "started over")
 
 	r.acceptsLoss = true
 	succeeds(t, r.settleSystem(m, running, 2))
-	r.setLast(m)
-	equal(t, "a problem after the consent", r.status.StartedOver(), false)
+	r.step(backupstate.Succeeded{Latest: r.summary(m)})
+	equal(t, "a problem after the consent", r.status.Undecided().Any(), false)
 }
 
 func TestAdviceKeepsTheLog(t *testing.T) {

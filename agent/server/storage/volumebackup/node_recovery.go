@@ -13,6 +13,7 @@ import (
 	"cube/api/brief"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/fsm/backupstate"
 )
 
 // pingTimeout tells a node that works from one whose connection has yet to time out.
@@ -379,7 +380,7 @@ func (m *manifest) isPastOf(v fsm.BackedUpVolume) bool {
 	if m.ID != v.RestoredFrom {
 		return false
 	}
-	restoredAll := slices.ContainsFunc(v.Stores, func(s fsm.VolumeStore) bool { return !s.LastGood.Before(m.Time) })
+	restoredAll := slices.ContainsFunc(v.Stores, func(s backupstate.Store) bool { return !s.LastGood.Before(m.Time) })
 	return m.replay == "" || restoredAll
 }
 

@@ -298,7 +298,7 @@ func (r *rehearsal) run(ctx context.Context, by replica.Origin) error {
 	record := &fsm.RecordRehearsal{Lineages: map[string]string{}, Result: r.result.RehearsalRecord}
 	latest := r.request.Backup == "latest" && r.request.At.IsZero()
 	for _, m := range r.backups { // Other data says nothing about what a recovery would get.
-		present := func(v fsm.BackedUpVolume) bool { return m.isPastOf(v) && !v.StartedOver() }
+		present := func(v fsm.BackedUpVolume) bool { return m.isPastOf(v) && !v.Undecided().StartedOver }
 		if latest && slices.ContainsFunc(r.replica.Snapshot().BackedUpVolumes(), present) {
 			record.Lineages[m.Volume] = m.Lineage
 		} else {

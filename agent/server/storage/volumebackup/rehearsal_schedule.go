@@ -58,7 +58,7 @@ func nextRehearsal(r api.Rehearsals, every time.Duration, firstBase time.Time) t
 // rehearsalDue returns when a volume should be rehearsed, or the zero time if it shouldn't or has no base.
 func rehearsalDue(state *fsm.Snapshot, v fsm.BackedUpVolume) time.Time {
 	every := state.RehearsalInterval(v)
-	if every == 0 || v.StartedOver() || v.RolledBack() {
+	if every == 0 || v.Undecided().Any() {
 		return time.Time{}
 	}
 	for _, store := range v.Stores {

@@ -155,7 +155,7 @@ func checkChangesData(state *fsm.Snapshot, m *manifest, node string) error {
 		return nil
 	}
 	row, _ := state.BackedUpVolumeAt(node, m.Volume)
-	otherData := row.Lineage != m.Lineage || row.Restore != m.Restore || row.StartedOver() || row.RolledBack()
+	otherData := row.Lineage != m.Lineage || row.Restore != m.Restore || row.Undecided().Any()
 	v := n.Volume(m.Volume)
 	noData := v == nil || v.Empty || v.Emptied
 	if noData || otherData {

@@ -15,6 +15,7 @@ import (
 	"cube/api"
 	"cube/api/brief"
 	"cube/fsm"
+	"cube/fsm/backupstate"
 	"cube/internal/lib/restic"
 	"cube/internal/lib/stall"
 	"cube/internal/protocol/rpc"
@@ -24,11 +25,11 @@ import (
 type run struct {
 	store   store
 	volume  fsm.BackedUpVolume
-	status  fsm.VolumeStore // changed as the work goes on, and stored by save
-	backups []*manifest     // of all volumes with this name, newest first; set by sync
-	onNode  api.NodeVolume  // what the home's node reports; zero if that is not the current copy
-	lastFor time.Time       // see fsm.RecordVolumeBackup
-	decided bool            // likewise
+	status  backupstate.Store // changed by step, and stored by save
+	backups []*manifest       // of all volumes with this name, newest first; set by sync
+	onNode  api.NodeVolume    // what the home's node reports; zero if that is not the current copy
+	lastFor time.Time         // see fsm.RecordVolumeBackup
+	decided bool              // likewise
 
 	readers *readers
 	now     func() time.Time
@@ -41,7 +42,10 @@ type run struct {
 	began time.Time       // the same for all volumes of a pause
 
 	acceptsLoss bool // the user wants a backup even if the database has started over, or was rolled back
+	excusable   bool // see backupstate.Failed
 }
+
+func (r *run) step(e backupstate.Event) { r.status = backupstate.Step(r.status, e) }
 
 // withRuns calls work when it is the turn of all the volumes, and stores the results. The runs are in the same order.
 func (s *Service) withRuns(ctx context.Context, volumes []fsm.BackedUpVolume, namespace string, to store,
@@ -130,11 +134,8 @@ func (s *Service) runDue(ctx context.Context, v fsm.BackedUpVolume, from *source
 			_ = r.failed(refused)
 			return err
 		}
-		quiet := r.status.LastGood.IsZero() && r.status.Error == "" && r.status.Failures < quietFailures
-		m, _ := s.backUpTogether(ctx, runs, namespace, func(api.VolumeBackupProgress) {}) // r.status has the error.
-		if m == nil && quiet {
-			r.status.Error = ""
-		}
+		r.excusable = true
+		_, _ = s.backUpTogether(ctx, runs, namespace, func(api.VolumeBackupProgress) {}) // r.status has the error.
 		return err
 	})
 }
@@ -158,8 +159,8 @@ func (s *Service) backUp(ctx context.Context, r *run, progress func(api.VolumeBa
 		return nil, r.blocked(failure("node %s is not connected", node.Name))
 	}
 	r.onNode = currentCopy(s.replica.Snapshot(), r.volume) // The node may just have come back.
-	r.status.Newer = r.newerBackup()
-	if !r.acceptsLoss && r.rolledBack() {
+	r.compare()
+	if !r.acceptsLoss && backupstate.UndecidedIn(r.stores()).RolledBack() {
 		return nil, errRolledBack(state, r.volume)
 	}
 	m, err := s.backUpOn(ctx, r, from, node, worker.BackUpVolume, progress)
@@ -177,7 +178,7 @@ func (r *run) save(ctx context.Context) error {
 		return public{err}
 	}
 	err := r.apply(&fsm.RecordVolumeBackup{Volume: r.volume.Ref, Lineage: r.volume.Lineage,
-		Restore: r.volume.Restore, To: r.store.to, Results: r.status.VolumeBackupResults, LastFor: r.lastFor,
+		Restore: r.volume.Restore, To: r.store.to, Results: r.status.Results, LastFor: r.lastFor,
 		Decided: r.decided})
 	if err != nil {
 		return public{err}
@@ -193,28 +194,31 @@ func (r *run) sync(ctx context.Context, namespace string) error {
 	}
 	l, err := r.store.list(ctx, folder, func(_, volume string) bool { return volume == r.volume.Volume })
 	if err != nil {
-		r.status.CheckError = err.Error()
+		r.step(backupstate.CheckFailed{Error: err.Error()})
 		return err
 	}
 	r.backups = l.backups
 	foldersKnown := r.status.Repository != "" && folder != ""
 	if foldersKnown && path.Dir(r.status.Repository) != folder {
-		r.status.VolumeBackupResults = fsm.VolumeBackupResults{} // Another namespace has taken over a host volume.
+		r.step(backupstate.TakenOver{})
 	}
-	last, known := r.latestBackup(), r.status.LastID
-	switch {
-	case last.Damaged:
-		r.damaged("the repository has failed a check, or has a damaged or forged manifest")
-	case !r.status.Synced:
-		r.status.Damage = ""
-	case known != "" && !last.Time.After(r.status.LastGood) && last.ID != known:
-		r.damaged(fmt.Sprintf("backup %.8s has disappeared from the store", known))
-	}
-	r.status.Synced = true
-	r.status.CheckError = ""
-	r.setLast(last)
-	r.status.Newer = r.newerBackup()
+	last := r.latestBackup()
+	r.step(backupstate.Listed{Latest: r.summary(last), Damage: r.damageShownBy(last), At: r.now()})
+	r.compare()
 	return nil
+}
+
+// damageShownBy returns what is wrong if last is the latest backup in the store, or "".
+func (r *run) damageShownBy(last *manifest) string {
+	if last.Damaged {
+		return "the repository has failed a check, or has a damaged or forged manifest"
+	}
+	known := r.status.LastID
+	expected := r.status.Synced && known != ""
+	if expected && last.ID != known && !last.Time.After(r.status.LastGood) {
+		return fmt.Sprintf("backup %.8s has disappeared from the store", known)
+	}
+	return ""
 }
 
 // latestBackup returns the latest backup of the volume's present data, or an empty manifest.
@@ -232,43 +236,21 @@ func (m *manifest) hasPresentData(v fsm.BackedUpVolume) bool {
 	return !m.Foreign && m.Lineage == v.Lineage && m.Restore == v.Restore
 }
 
-func (r *run) setLast(m *manifest) {
-	r.status.Bases = r.logBases()
-	r.status.System = m.System
-	r.status.Moment = m.Moment
-	r.status.Copy, r.status.Count = m.Copy.ID, m.Copy.Backups
-	if m.ID == r.status.LastID {
-		return
-	}
-	r.status.LastID = m.ID
-	r.status.Size = m.Size
-	r.status.Dump = m.Dump
-	r.status.LastGood = m.Time
-	if m.Time.After(r.now()) { // A wrong clock must not put off the next backup.
-		r.status.LastGood = r.now()
-	}
+func (r *run) summary(m *manifest) backupstate.Latest {
+	return backupstate.Latest{LastID: m.ID, LastGood: m.Time, Size: m.Size, Dump: m.Dump, Moment: m.Moment,
+		Bases: r.logBases(), System: m.System, Copy: m.Copy.ID, Count: m.Copy.Backups}
 }
 
+// failed notes the error of an attempt, and returns it.
 func (r *run) failed(err error) error {
-	r.status.Failures++
-	r.status.FailedAt = r.now()
-	r.status.Error = err.Error()
+	r.step(backupstate.Failed{Error: err.Error(), At: r.now(), Excusable: r.excusable})
 	return err
 }
 
-// blocked is like failed for an attempt that couldn't begin. That has paused nothing, so the delay doesn't grow.
+// blocked is like failed for an attempt that couldn't begin.
 func (r *run) blocked(err error) error {
-	r.status.Failures = max(r.status.Failures, quietFailures) - 1 // failed adds the 1 again.
-	return r.failed(err)
-}
-
-// damaged ends the current repository. A new backup there might refer to the damaged data.
-func (r *run) damaged(finding string) {
-	if r.status.Damage == "" {
-		r.status.Damage = finding
-		r.status.FailedAt = r.now()
-		r.status.Repository = ""
-	}
+	r.step(backupstate.Failed{Error: err.Error(), At: r.now(), Excusable: r.excusable, Blocked: true})
+	return err
 }
 
 // check checks a repository, and records damage in the store, where it outlives the cluster's state. It also reads
@@ -286,7 +268,7 @@ func (r *run) check(ctx context.Context, repo repository, part, parts int) error
 		return err
 	}
 	if repo.holds(r.latestBackup()) {
-		r.damaged(err.Error())
+		r.step(backupstate.DamageFound{Finding: err.Error(), At: r.now()})
 	}
 	// Another cluster's repository also looks damaged while that cluster prunes it.
 	if len(backups) == 0 || backups[0].fromThisCluster() {
@@ -304,10 +286,9 @@ func (r *run) readBack(ctx context.Context) error {
 	}
 	switch {
 	case err == nil:
-		r.status.PartsRead++
-		r.status.ReadBack = r.now()
+		r.step(backupstate.PartRead{At: r.now()})
 	case !isDamage(err):
-		r.status.CheckError = "failed to read back the stored data: " + err.Error()
+		r.step(backupstate.CheckFailed{Error: "failed to read back the stored data: " + err.Error()})
 	}
 	return err
 }
@@ -318,8 +299,7 @@ func (r *run) verify(ctx context.Context, repo repository) error {
 		return err
 	}
 	if repo.holds(r.latestBackup()) {
-		r.status.ReadBack = r.now()
-		r.status.Damage = ""
+		r.step(backupstate.Verified{At: r.now()})
 	}
 	if slices.ContainsFunc(r.backups, func(m *manifest) bool { return repo.holds(m) && m.Damaged }) {
 		if err := repo.delete(ctx, repo.record(damageFile)); err != nil {
@@ -354,11 +334,8 @@ func (r *run) backUp(ctx context.Context, from *source, node *api.Node, call nod
 		return nil, r.failed(err)
 	}
 	r.backups = slices.Insert(r.backups, 0, m)
-	r.setLast(m)
-	r.status.Failures, r.status.Error = 0, ""
-	r.status.Newer = time.Time{}
+	r.step(backupstate.Succeeded{Latest: r.summary(m), At: r.now()})
 	r.decided = r.acceptsLoss
-	r.status.Damage = ""
 	if err := r.save(ctx); err != nil {
 		return m, err
 	}
@@ -366,9 +343,9 @@ func (r *run) backUp(ctx context.Context, from *source, node *api.Node, call nod
 		return m, nil
 	}
 	err = r.deleteExpired(ctx, repo)
-	if err != nil { // This is no reason for an early retry, which would only add more data.
+	if err != nil {
 		err = fmt.Errorf("created backup %.8s, but failed to delete old ones: %w", m.ID, err)
-		r.status.Error = err.Error()
+		r.step(backupstate.PruneFailed{Error: err.Error()})
 	}
 	return m, err
 }
@@ -398,7 +375,7 @@ func (r *run) open(ctx context.Context, namespace string) (repository, []string,
 		}
 	}
 	repo.name = newRepositoryName(namespace, r.volume.Volume, r.now())
-	r.status.Repository = repo.name
+	r.step(backupstate.RepositoryStarted{Name: repo.name})
 	return repo, nil, r.save(ctx)
 }
 

@@ -8,6 +8,7 @@ import (
 	"cube/agent/server/core/loop"
 	"cube/api"
 	"cube/fsm"
+	"cube/fsm/backupstate"
 	"cube/internal/lib/backoff"
 	"cube/internal/lib/signal"
 )
@@ -16,10 +17,8 @@ const (
 	passInterval = 2 * time.Second
 	// firstRetry doubles with each failure, up to the backup's interval. Each attempt may pause a database.
 	firstRetry = time.Minute
-	// A new database may refuse connections while it looks healthy. The first quietFailures of a volume's first backup
-	// are therefore retried after quietRetry, and not reported.
-	quietFailures = 3
-	quietRetry    = 15 * time.Second
+	// quietRetry is the delay in backupstate.StateRetrying.
+	quietRetry = 15 * time.Second
 	// patience is how long a backup that is due waits for a node or an instance that is restarting.
 	patience = 5 * time.Minute
 	// damageDelay limits how often a store that keeps losing data gets another full copy.
@@ -31,36 +30,37 @@ const (
 
 // nextBackup returns when a backup should start. If the volume isn't ready, that time is later. The attempt will
 // then probably fail, but its error tells the user why there is no backup.
-func nextBackup(s fsm.VolumeStore, ready bool) time.Time {
+func nextBackup(s backupstate.Store, ready bool) time.Time {
 	due := api.Latest(s.LastGood.Add(s.Every), s.Since)
-	failedSinceStop := s.Failures != 0 && !s.FailedAt.Before(s.Stopped)
-	finalBackup := !s.Stopped.IsZero() && !failedSinceStop
-	switch {
-	case finalBackup && ready:
-		return s.Stopped
-	case finalBackup:
-		return s.Stopped.Add(patience)
-	case s.Failures > 0 && s.Error == "":
-		return s.FailedAt.Add(quietRetry)
-	case s.Failures > 0 && s.LastGood.IsZero():
-		return s.FailedAt.Add(backoff.Delay(firstRetry, s.Every, s.Failures-1-quietFailures))
-	case s.Failures > 0:
-		return s.FailedAt.Add(backoff.Delay(firstRetry, s.Every, s.Failures-1))
-	case s.Damage != "":
-		return s.FailedAt.Add(min(s.Every, damageDelay))
-	case ready:
-		return due
-	case s.LastGood.IsZero():
-		return due.Add(s.Every)
+	var grace time.Duration // how much longer it waits for a volume that isn't ready
+	switch s.State() {
+	case backupstate.StateFinal:
+		due = s.Stopped
+		grace = patience
+	case backupstate.StateRetrying:
+		due = s.FailedAt.Add(quietRetry)
+	case backupstate.StateFailing:
+		due = s.FailedAt.Add(backoff.Delay(firstRetry, s.Every, s.Retries()))
+	case backupstate.StateDamaged:
+		due = s.FailedAt.Add(min(s.Every, damageDelay))
+	case backupstate.StateFirst:
+		grace = s.Every
+	case backupstate.StateCurrent:
+		grace = min(s.Every, patience)
 	}
-	return due.Add(min(s.Every, patience))
+	if ready {
+		return due
+	}
+	return due.Add(grace)
 }
 
-func backupDue(state *fsm.Snapshot, v *source, s fsm.VolumeStore, now time.Time) bool {
-	switch {
-	case v == nil || s.Every == 0:
+func backupDue(state *fsm.Snapshot, v *source, s backupstate.Store, now time.Time) bool {
+	if v == nil {
 		return false
-	case s.Undecided() || v.rolledBack(state):
+	}
+	row, _ := state.BackedUpVolume(v.Ref)
+	switch {
+	case !row.TakesBackups(s):
 		return false
 	case now.Before(nextBackup(s, true)):
 		return now.Sub(s.LastGood) > firstRetry && v.ready(state) && v.lacksCommonMoment(state, s)
@@ -75,7 +75,7 @@ func backupDue(state *fsm.Snapshot, v *source, s fsm.VolumeStore, now time.Time)
 	return !now.Before(nextBackup(s, v.ready(state) && !replaying))
 }
 
-func readBackDue(s fsm.VolumeStore, now time.Time) bool {
+func readBackDue(s backupstate.Store, now time.Time) bool {
 	last := s.ReadBack
 	if last.IsZero() {
 		last = s.Since
@@ -90,7 +90,7 @@ type scheduleLoop struct {
 	// work does what is due for a volume in a store. The source is nil if no job asks for backups anymore.
 	work       func(ctx context.Context, v fsm.BackedUpVolume, from *source, to string) error
 	followLogs func(context.Context, *sync.WaitGroup, fsm.BackedUpVolume, *source)
-	baseDue    func(fsm.BackedUpVolume, *source, fsm.VolumeStore) bool
+	baseDue    func(fsm.BackedUpVolume, *source, backupstate.Store) bool
 
 	running  sync.WaitGroup
 	busy     sync.Map // by workKey
@@ -133,7 +133,7 @@ func (l *scheduleLoop) Run(ctx context.Context) error {
 }
 
 func (l *scheduleLoop) advance(ctx context.Context, state *fsm.Snapshot, v fsm.BackedUpVolume, from *source,
-	s fsm.VolumeStore) {
+	s backupstate.Store) {
 	now := l.Now()
 	key, current := workKey{v.Ref, v.Restore, s.To}, comparisonFor(state, v, s)
 	compared, _ := l.compared.Load(key)

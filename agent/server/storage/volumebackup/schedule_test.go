@@ -12,6 +12,7 @@ import (
 	"cube/agent/server/core/loop/looptest"
 	"cube/api"
 	"cube/fsm"
+	"cube/fsm/backupstate"
 )
 
 // clusterWithBackups returns a cluster in which web[0] is starting on n2, with a volume that is backed up hourly.
@@ -51,7 +52,7 @@ func TestScheduleFollowsTheJob(t *testing.T) {
 				s.LastGood = time.Now()
 			}
 			return l.Apply(&fsm.RecordVolumeBackup{Volume: v.Ref, Lineage: v.Lineage, To: to,
-				Results: s.VolumeBackupResults})
+				Results: s.Results})
 		}
 		go l.Run(t.Context())
 		c.Sleep(10 * time.Minute)
@@ -82,7 +83,7 @@ func TestNewKeysEndTheBackoff(t *testing.T) {
 		l.work = func(_ context.Context, v fsm.BackedUpVolume, _ *source, to string) error {
 			attempts.Add(1)
 			c.Apply(&fsm.RecordVolumeBackup{Volume: v.Ref, Lineage: v.Lineage, To: to,
-				Results: fsm.VolumeBackupResults{Synced: true, Failures: 10, FailedAt: time.Now(), Error: "denied"}})
+				Results: backupstate.Results{Synced: true, Failures: 10, FailedAt: time.Now(), Error: "denied"}})
 			return failure("denied")
 		}
 		attemptsWith := func(key string) int32 {
@@ -119,7 +120,7 @@ func TestLastBackup(t *testing.T) {
 			}
 			backUp := func(lastFor time.Time) {
 				c.Apply(&fsm.RecordVolumeBackup{Volume: v.Ref, Lineage: v.Lineage, To: "/backups",
-					Results: fsm.VolumeBackupResults{LastGood: time.Now()}, LastFor: lastFor})
+					Results: backupstate.Results{LastGood: time.Now()}, LastFor: lastFor})
 			}
 			c.Report(api.HealthHealthy)
 			equal(t, "a dump is due", due() && from.isDump(), true)

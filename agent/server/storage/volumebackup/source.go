@@ -225,10 +225,6 @@ func (v *source) check(s *fsm.Snapshot) error {
 	return nil
 }
 
-func (v *source) rolledBack(s *fsm.Snapshot) bool {
-	row, _ := s.BackedUpVolume(v.Ref)
-	return row.RolledBack()
-}
 
 func (v *source) isDump() bool { return len(v.policy.Command) > 0 }
 

@@ -71,13 +71,13 @@ type manifest struct {
 	Keep             int            // see api.VolumeBackupPolicy
 	Unscheduled      bool           `json:",omitempty"` // see maxUnscheduled
 	NodeID           string
-	Copy             api.CopyRecord `json:",omitzero"`  // only with ID, Replaces and Backups; see newerBackup
+	Copy             api.CopyRecord `json:",omitzero"`  // only with ID, Replaces and Backups; see run.compare
 	Moment           string         `json:",omitempty"` // see rpc.BackupResult
 	Flushed          time.Time      `json:",omitzero"`
 	Finished         time.Time      `json:",omitzero"`
 	Root             rpc.VolumeRoot
 	Log              *logBase `json:",omitempty"`
-	System           uint64   `json:",omitempty"` // see fsm.VolumeBackupResults
+	System           uint64   `json:",omitempty"` // see backupstate.Latest
 
 	format     int // as it was read; 0 for a new backup
 	repository repository

@@ -17,6 +17,7 @@ import (
 	"cube/agent/server/storage/backup"
 	"cube/api"
 	"cube/fsm"
+	"cube/fsm/backupstate"
 	"cube/internal/lib/signal"
 	"cube/internal/lib/stall"
 	"cube/internal/protocol/seal"
@@ -211,7 +212,7 @@ func TestAnotherClustersBackupIsNeverLatest(t *testing.T) {
 	}
 	sees := func(cluster api.Ancestry, want, lastGood string) {
 		t.Helper()
-		r.store.ancestry, r.status = cluster, fsm.VolumeStore{}
+		r.store.ancestry, r.status = cluster, backupstate.Store{}
 		if id, err := latest(t, r.store, &api.Permissions{Owner: true}); id != want {
 			fails(t, err, want)
 		}

@@ -11,6 +11,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/fsm/backupstate"
 	"cube/internal/protocol/rpc"
 )
 
@@ -81,7 +82,7 @@ func (v *source) companions(state *fsm.Snapshot, to string) (others []fsm.Backed
 	for _, o := range v.together {
 		row, _ := state.BackedUpVolume(o.Ref)
 		status, _ := row.Store(to)
-		if o == v || status.Every == 0 || status.Undecided() || row.RolledBack() {
+		if o == v || !row.TakesBackups(status) {
 			continue
 		}
 		if o.check(state) == nil && !o.empty(state) {
@@ -93,7 +94,7 @@ func (v *source) companions(state *fsm.Snapshot, to string) (others []fsm.Backed
 
 // lacksCommonMoment reports whether the latest backups of a volume and its companions are from different pauses,
 // although none has failed. That happens when one of them is restored.
-func (v *source) lacksCommonMoment(state *fsm.Snapshot, s fsm.VolumeStore) bool {
+func (v *source) lacksCommonMoment(state *fsm.Snapshot, s backupstate.Store) bool {
 	return slices.ContainsFunc(v.companions(state, s.To), func(row fsm.BackedUpVolume) bool {
 		other, _ := row.Store(s.To)
 		working := s.Failures+other.Failures == 0 && s.Damage+other.Damage == ""
@@ -106,7 +107,7 @@ func (s *Service) backUpTogether(ctx context.Context, runs []*run, namespace str
 	progress func(api.VolumeBackupProgress)) (*manifest, error) {
 	joining := slices.Clone(runs[:1])
 	for _, r := range runs[1:] {
-		if r.sync(ctx, namespace) == nil && !r.status.Undecided() { // Otherwise, its status says why.
+		if r.sync(ctx, namespace) == nil && !r.status.Undecided().Any() { // Otherwise, its status says why.
 			joining = append(joining, r)
 		}
 	}
