@@ -66,11 +66,6 @@ func ofInstance(backups []*manifest, selector string) []*manifest {
 	})
 }
 
-func (m *manifest) namespace() string { return api.NamespaceOf(m.Job) }
-
-// fullName returns the volume's name with its namespace.
-func (m *manifest) fullName() string { return api.QualifiedName(m.namespace(), m.Volume) }
-
 // found is what all stores have for a name.
 type found struct {
 	name    string
@@ -244,10 +239,6 @@ func (f found) checkLatest(backups []*manifest) error {
 func (f found) severalInstances(a, b *manifest) error {
 	return api.Errorf(api.CodeAmbiguous, "volume %s has backups of %s and %s: use -instance to select one", f.name,
 		a.Instance, b.Instance)
-}
-
-func (m *manifest) String() string {
-	return fmt.Sprintf("%.8s (%s, %s)", m.ID, m.Time.UTC().Format("2006-01-02 15:04 UTC"), api.FormatBytes(m.Size))
 }
 
 // authorize checks that the caller has the capability for all backups.

@@ -1,19 +1,15 @@
 package volumebackup
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"time"
 
-	"cube/agent/server/core/view"
 	"cube/api"
 	"cube/api/brief"
-	"cube/api/wording"
 	"cube/fsm"
-	"cube/fsm/backupstate"
 )
 
 // pingTimeout tells a node that works from one whose connection has yet to time out.
@@ -153,18 +149,6 @@ func (r *nodeRecovery) notDownYet() error {
 	return api.Errorf(api.CodeBusy, "node %s doesn't answer, but doesn't count as down yet", r.node.Name)
 }
 
-// checkStillLost refuses a restore whose plan is out of date. The consent that came with it was for other data.
-func checkStillLost(c *fsm.RestoreVolume, node string) error {
-	if node == "" {
-		return nil
-	}
-	if c.From != node || !c.Backup.Off {
-		return api.Errorf(api.CodeConflict, "volume %[1]s is no longer lost: see 'cube volume status %[1]s'",
-			c.Volume.Name)
-	}
-	return nil
-}
-
 func (r *nodeRecovery) stepFor(ctx context.Context, b api.VolumeBinding) api.RecoveryStep {
 	d := r.state.VolumeData(b.NodeID, b.Volume)
 	step := api.RecoveryStep{Volume: b.Volume, Job: d.Job, Instance: d.Instance, Size: d.Size, Seed: d.Seed,
@@ -221,167 +205,6 @@ func blocked(step api.RecoveryStep, format string, args ...any) api.RecoveryStep
 	step.Action = api.RecoverBlocked
 	step.Problem = fmt.Sprintf(format, args...)
 	return step
-}
-
-// chooseMoments gives each restore its backup. The volumes that share their pauses get the latest one that all have.
-func (r *nodeRecovery) chooseMoments() {
-	found, _ := findSources(r.state)
-	warned := map[string]bool{} // by the first volume of a set
-	for i := range r.plan.Steps {
-		step := &r.plan.Steps[i]
-		if step.Action != api.RecoverRestore {
-			continue
-		}
-		latest := r.past[step.Volume][0]
-		names, backups := r.sharePauses(step, found[fsm.VolumeKey{NodeID: r.plan.NodeID, Volume: step.Volume}])
-		if len(names) < 2 || r.restoreOf(step.Volume) != nil {
-			r.setBackup(step, latest)
-			continue
-		}
-		m, common := latest, commonMoment(backups)
-		switch {
-		case common != nil:
-			m = common[slices.Index(names, step.Volume)]
-		case !warned[names[0]]:
-			warned[names[0]] = true
-			step.Warnings = append(step.Warnings, wording.NoCommonMoment(step.Job, names))
-		}
-		if m.ID != latest.ID {
-			step.Backup = m.ID
-			step.Warnings = append(step.Warnings, wording.PassedOverBackup(step.Job, step.Volume, latest.String()))
-		}
-		r.setBackup(step, m)
-	}
-}
-
-// sharePauses returns the volumes that must be of one moment with that of a step, and the backups that each could get.
-// For one that has been restored or is being restored, that is only a stand-in for the backup that it has got.
-func (r *nodeRecovery) sharePauses(step *api.RecoveryStep, v *source) (names []string, backups [][]*manifest) {
-	if v == nil || !v.pauses() || v.empty(r.state) {
-		return nil, nil
-	}
-	for _, b := range r.state.AllVolumeBindings() {
-		joins := slices.ContainsFunc(v.together, func(o *source) bool {
-			return o.Ref.ID == b.VolumeID && !o.empty(r.state) // It gets no backups, and must not hold the others back.
-		})
-		related := joins || (b.Instance() == step.Instance && !b.Use.Unused)
-		if !related || slices.Contains(names, b.Volume) {
-			continue
-		}
-		if moment := r.chosenMoment(b); moment != "" {
-			names, backups = append(names, b.Volume), append(backups, []*manifest{{Moment: moment}})
-		} else if (joins || b.VolumeID == v.Ref.ID) && r.restores(b.Volume) {
-			names, backups = append(names, b.Volume), append(backups, r.past[b.Volume])
-		}
-	}
-	return names, backups
-}
-
-func (r *nodeRecovery) restores(volume string) bool {
-	return slices.ContainsFunc(r.plan.Steps, func(s api.RecoveryStep) bool {
-		return s.Volume == volume && s.Action == api.RecoverRestore
-	})
-}
-
-// chosenMoment returns the pause that a volume is being restored to, or has been restored to on another node.
-// It returns "" for any other volume.
-func (r *nodeRecovery) chosenMoment(b api.VolumeBinding) string {
-	if move := r.restoreOf(b.Volume); move != nil {
-		return move.Backup.Moment
-	}
-	if row, _ := r.state.BackedUpVolumeAt(b.NodeID, b.Volume); b.NodeID != r.plan.NodeID {
-		return row.RestoredMoment
-	}
-	return ""
-}
-
-// restoreOf returns the restore that has begun for a volume of the lost node, or nil.
-func (r *nodeRecovery) restoreOf(volume string) *api.VolumeMove {
-	for _, move := range r.state.VolumeMoves() {
-		if move.Volume.Name == volume && move.From == r.plan.NodeID && move.Backup != nil && move.Cancelable() {
-			return move
-		}
-	}
-	return nil
-}
-
-func (r *nodeRecovery) setBackup(step *api.RecoveryStep, m *manifest) {
-	step.BackupOf = m.Instance
-	step.Size = m.Size
-	step.Until = m.Time
-	step.Move = r.restoreOf(step.Volume)
-	if step.Move != nil { // Somebody may have chosen another backup or moment.
-		step.To, step.ToName = step.Move.To, step.Move.ToName
-		step.Until = step.Move.Backup.Time
-	}
-	step.Lost = max(0, r.replica.Time().Sub(step.Until))
-	step.Warnings = append(step.Warnings, view.OlderDataWarnings(r.state, m.namespace(), m.Volume, step.Until)...)
-}
-
-// latestBackup returns what "latest" means for the data, or nil if it has no backup. A store may have been lost with
-// the machine, so one that can't be read only causes a warning if another has a backup.
-func (r *nodeRecovery) latestBackup(ctx context.Context,
-	d *api.VolumeData) (_ *manifest, warnings []api.Problem, _ error) {
-	ctx, stores, end, err := r.begin(ctx)
-	if err != nil {
-		return nil, nil, err
-	}
-	defer end()
-	f, err := r.find(ctx, stores, api.NamespaceOf(d.Job)+":"+d.Volume, "")
-	replacesIt := func(m *manifest) bool {
-		return m.Volume == d.Volume && homeOf(r.state, forPresentOwner(r.state, m)).NodeID == d.NodeID
-	}
-	i := slices.IndexFunc(f.backups, replacesIt)
-	if err != nil || i < 0 {
-		return nil, nil, cmp.Or(err, f.storeError())
-	}
-	for _, e := range f.errors {
-		warnings = append(warnings, wording.JobWarning(d.Job,
-			fmt.Sprintf("%s can't be read, and may have a newer backup: %s", e.To, e.Message), ""))
-	}
-	f.errors = nil
-	f.backups = ofInstance(f.backups, f.backups[i].Instance)
-	row, _ := r.state.BackedUpVolumeAt(d.NodeID, d.Volume)
-	latest, err := f.selectBackup(ctx, api.VolumeBackupSelector{})
-	if err != nil {
-		return nil, warnings, err
-	}
-	switch {
-	case !replacesIt(latest) || latest.Lineage != row.Lineage:
-		err = fmt.Errorf("the latest backup %s is of another copy of the volume", latest)
-	case !latest.isPastOf(row) && !latest.isLaterThan(row, f.backups):
-		err = fmt.Errorf("the latest backup %s may have data that a restore has replaced since", latest)
-	case latest.Damaged:
-		err = fmt.Errorf("the latest backup %s may be damaged", latest)
-	}
-	r.past[d.Volume] = append([]*manifest{latest}, where(f.backups, func(m *manifest) bool {
-		return (m.sameHistory(latest) || m.isPastOf(row)) && !m.Damaged && !m.Foreign && !m.Dump
-	})...)
-	return latest, warnings, err
-}
-
-// isLaterThan reports whether m has the data of a restore that the row has missed, as that of a restored cluster can.
-func (m *manifest) isLaterThan(v fsm.BackedUpVolume, all []*manifest) bool {
-	if m.Restore == "" || m.Restore == v.Restore {
-		return false
-	}
-	return v.Restore == "" || slices.ContainsFunc(all, func(o *manifest) bool { return o.hasPresentData(v) })
-}
-
-// isPastOf reports whether a volume's present data descends from the data of m. After a restore, and until the next
-// backup, the latest backup may hold exactly the data that the user wanted to undo.
-func (m *manifest) isPastOf(v fsm.BackedUpVolume) bool {
-	if m.Volume != v.Volume || m.Lineage != v.Lineage {
-		return false
-	}
-	if m.Restore == v.Restore {
-		return true
-	}
-	if m.ID != v.RestoredFrom {
-		return false
-	}
-	restoredAll := slices.ContainsFunc(v.Stores, func(s backupstate.Store) bool { return !s.LastGood.Before(m.Time) })
-	return m.replay == "" || restoredAll
 }
 
 // spareCopy returns a node with data of the volume that nobody uses or has given up, or nil.

@@ -3,25 +3,17 @@ package volumebackup
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io"
-	"net/http"
-	"path"
 	"slices"
-	"strings"
 
 	"cube/agent/server/core/auditlog"
 	"cube/agent/server/core/replica"
 	"cube/agent/server/core/view"
 	"cube/agent/server/security/access"
-	"cube/agent/server/storage/backup"
 	"cube/agent/server/storage/volumes"
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/model"
-	"cube/internal/protocol/rpc"
 )
 
 // RestoreVolume implements api.VolumeBackups. It only starts the move, which package volumes carries out.
@@ -279,144 +271,14 @@ func authorizeRestore(p *api.Permissions, state *fsm.Snapshot, c *fsm.RestoreVol
 	return access.CheckFilesIn(p, state, api.NamespaceOf(c.Backup.Job), name)
 }
 
-// dumpAdvice returns the refusal to restore a dump, with the commands that load it.
-func dumpAdvice(state *fsm.Snapshot, m *manifest, home api.VolumeBinding, homeWorks bool) error {
-	first := ""
-	switch {
-	case home.Job == "":
-		first = fmt.Sprintf("Run job %s, and wait until it is healthy. ", m.Job)
-		home = api.VolumeBinding{Job: m.Job, Task: m.Task, Slot: m.Slot}
-	case !homeWorks:
-		first = fmt.Sprintf("To give %s an empty volume, %srun 'cube volume release -node %.8s %s', and wait until it is healthy. ", home.Instance(), beforeRelease(state, home), home.NodeID, m.fullName())
-	default:
-		first = fmt.Sprintf("That database must be empty, or rows end up in it twice. If it isn't, run 'cube stop %s' and 'cube volume delete -node %s %s', which can be undone, and run the job again. ", home.Job,
-			home.NodeName, m.fullName())
-	}
-	for _, w := range view.OlderDataWarnings(state, m.namespace(), m.Volume, m.Time) {
-		first = "Note that " + strings.TrimSuffix(w.Line(), ".") + ". " + first
-	}
-	return api.Errorf(api.CodeInvalid, "backup %.8[1]s is a dump, which only its database can load. %[2]sTo load it, run: cube volume backup get %[3]s %.8[1]s > dump && cube task exec -i -instance %[4]d %[5]s/%[6]s -- %[7]s < dump",
-		m.ID, first, m.fullName(), home.Slot, home.Job, home.Task, m.Loader)
-}
-
-// beforeRelease returns the steps that end the instances which a lost node still seems to run.
-func beforeRelease(state *fsm.Snapshot, home api.VolumeBinding) (steps string) {
-	for row := range state.JobRows(home.Job) {
-		if row.Node != home.NodeID || !row.Wanted() {
-			continue
-		}
-		if !mounts(state, row, home.Volume) {
-			continue
-		}
-		if state.JobVersion(row.Job, row.Version).Task(row.Task).Disconnect.Tolerated() {
-			steps += fmt.Sprintf("run 'cube alloc stop %.8s', ", state.Text().Format(row.ID))
-		}
-	}
-	n := state.Node(home.NodeID)
-	seemsUp := n != nil && n.Status != api.NodeDown
-	if seemsUp && state.NodeVolumes(n.ID)[home.Volume].Writers > 0 {
-		return "wait until node " + n.Name + " is down, " + steps
-	}
-	return steps
-}
-
-// loaderFor returns the command that loads the output of a backup command. It only copies the arguments that it knows,
-// because others may hold a password.
-func loaderFor(command []string) string {
-	const unknown = "YOUR-LOAD-COMMAND"
-	program, load := path.Base(command[0]), []string{"psql"}
-	if program != "pg_dump" && program != "pg_dumpall" {
-		return unknown
-	}
-	if program == "pg_dumpall" {
-		load = append(load, "-d", "postgres")
-	}
-	plain := func(word string) bool { return api.CheckName(strings.ReplaceAll(word, "_", "-")) == nil }
-	for args := command[1:]; len(args) > 0; args = args[1:] {
-		word := args[0]
-		takesName := word == "-U" || word == "-d"
-		switch {
-		case takesName && len(args) > 1 && plain(args[1]):
-			load = append(load, word, args[1])
-			args = args[1:]
-		case word == "-Fc" || word == "--format=custom":
-			load[0] = "pg_restore"
-		case word == "--clean", word == "-c", word == "--if-exists":
-			continue // They only affect what the dump contains.
-		case plain(word):
-			load = append(load, "-d", word)
-		default:
-			return unknown
-		}
-	}
-	if load[0] == "pg_restore" && !slices.Contains(load, "-d") {
-		return unknown
-	}
-	return strings.Join(load, " ")
-}
-
-// SendBackup makes one attempt to copy the backup of a restore to its node. Errors with CodeConflict are final.
-func (s *Service) SendBackup(ctx context.Context, move *api.VolumeMove, to rpc.Worker, c model.VolumeChange) error {
-	return s.readForRestore(ctx, move, func(ctx context.Context, m *manifest) error {
-		order := rpc.RestoreOrder{Change: c, Password: m.repository.password(),
-			Snapshot: m.ID, Size: m.Size, Root: m.Root}
-		log, err := m.openLog(ctx)
-		if err != nil {
-			return err
-		}
-		_, err = m.repository.serve(ctx, backup.ReadOnly, func(ctx context.Context, h http.Handler) error {
-			return log.send(ctx, to, order, h)
-		})
-		return err
-	})
-}
-
-// CheckBackup reads the whole backup of a restore.
-func (s *Service) CheckBackup(ctx context.Context, move *api.VolumeMove) error {
-	return s.readForRestore(ctx, move, func(ctx context.Context, m *manifest) error {
-		return m.dump(ctx, "/", func(context.Context) io.Writer { return io.Discard })
-	})
-}
-
-func (s *Service) readForRestore(ctx context.Context, move *api.VolumeMove,
-	read func(context.Context, *manifest) error) error {
-	ctx, stores, end, err := s.begin(ctx)
-	if err != nil {
-		return err
-	}
-	defer end()
-	namespace := api.NamespaceOf(move.Backup.Job)
-	err = inPool(ctx, s.poolFor(move), api.RootNamespace(namespace), func() error {
-		m, err := findByID(ctx, stores, path.Join(namespace, move.Volume.Name), move.Backup.ID)
-		if err != nil {
-			return err
-		}
-		return s.read(ctx, m, func() error { return read(ctx, m.replayed(move.Backup.Replay, move.Backup.Time)) })
-	})
-	if err == nil {
+// checkStillLost refuses a restore whose plan is out of date. The consent that came with it was for other data.
+func checkStillLost(c *fsm.RestoreVolume, node string) error {
+	if node == "" {
 		return nil
 	}
-	if _, shown := errors.AsType[public](err); shown || ctx.Err() != nil {
-		return err
+	if c.From != node || !c.Backup.Off {
+		return api.Errorf(api.CodeConflict, "volume %[1]s is no longer lost: see 'cube volume status %[1]s'",
+			c.Volume.Name)
 	}
-	// Everybody who sees the volume sees why its move failed.
-	s.logger.Error("failed to restore a volume", "volume", move.Volume.Name, "error", err)
-	if mayBeDamage(err) {
-		return failure("the backup can't be read: see the log of server %s", s.replica.Name())
-	}
-	return failure("%w: see the log of server %s", errStoreFailed, s.replica.Name())
-}
-
-// errStoreFailed says nothing about the backups in the store.
-var errStoreFailed = errors.New("the store failed")
-
-func findByID(ctx context.Context, stores []store, folder, id string) (_ *manifest, failed error) {
-	for _, store := range stores {
-		l, err := store.list(ctx, folder, func(_, _ string) bool { return true })
-		if i := slices.IndexFunc(l.backups, func(m *manifest) bool { return m.ID == id }); i >= 0 {
-			return l.backups[i], nil
-		}
-		failed = cmp.Or(failed, err)
-	}
-	return nil, cmp.Or(failed, failure("backup %.8s no longer exists", id))
+	return nil
 }

@@ -18,7 +18,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/hashicorp/go-hclog"
@@ -78,40 +77,6 @@ func (s *Service) Lead(l *replica.Leadership) {
 	l.Go(schedule.Run)
 	l.Go(s.verifySuspects)
 	l.Go(s.rehearseWhenDue)
-}
-
-// read runs work that reads a backup. If that runs into damage, the repository is checked. The error itself proves
-// nothing, because it may come from a node.
-func (s *Service) read(ctx context.Context, m *manifest, work func() error) error {
-	err := s.readers.read(ctx, m.repository.name, work)
-	if err == nil || m.Damaged {
-		return err
-	}
-	if mayBeDamage(err) {
-		select {
-		case s.suspects <- m:
-		default:
-		}
-	}
-	return err
-}
-
-// mayBeDamage is isDamage for an error that may have come from a node, as text.
-func mayBeDamage(err error) bool {
-	return isDamage(err) || strings.Contains(err.Error(), restic.ErrDamaged.Error())
-}
-
-func (s *Service) verifySuspects(ctx context.Context) error {
-	for {
-		select {
-		case m := <-s.suspects:
-			if m.repository.leadership.Err() == nil {
-				_ = s.verify(ctx, m) // It records what it finds.
-			}
-		case <-ctx.Done():
-			return nil
-		}
-	}
 }
 
 func (s *Service) addresses() (out []string) {

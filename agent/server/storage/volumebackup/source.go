@@ -225,7 +225,6 @@ func (v *source) check(s *fsm.Snapshot) error {
 	return nil
 }
 
-
 func (v *source) isDump() bool { return len(v.policy.Command) > 0 }
 
 // ready reports whether a backup is likely to succeed.
@@ -244,3 +243,5 @@ func (v *source) ready(s *fsm.Snapshot) bool {
 
 // onHost reports whether the backups are reserved for users with api.CapHost. They outlive a namespace's host access.
 func (v *source) onHost() bool { return v.host || v.task.ReachesHost() }
+
+func (v *source) fullName() string { return api.QualifiedName(v.job.Namespace(), v.Volume) }

@@ -16,8 +16,6 @@ import (
 	"cube/agent/server/storage/backup"
 	"cube/api"
 	"cube/internal/lib/restic"
-	"cube/internal/lib/stored"
-	"cube/internal/protocol/rpc"
 	"cube/internal/protocol/seal"
 )
 
@@ -50,68 +48,9 @@ type store struct {
 	twin       restic.Twin
 }
 
-// manifestFormat has the changes to manifest. Its number also covers what the manifest leads to: the repository, its
-// password and a database's log. Only the manifest's own place and seal can never change, so that every build can read
-// the number.
-var manifestFormat stored.Format
-
-// manifest is the record of a backup. It is sealed with the recovery key.
-type manifest struct {
-	api.VolumeBackup
-	Job, Task string
-	Slot      uint32
-	// Host means that the volume or its task has access to the node's own files, which takes api.CapHost.
-	Host             bool           `json:",omitempty"`
-	Source           api.NodeVolume // how to create the volume again
-	Loader           string         `json:",omitempty"` // the command that loads a dump
-	Lineage, Restore string         // see fsm.BackedUpVolume
-	Since            time.Time      // the Time of the lineage's first backup
-	Sequence         int            // orders the backups of a volume's name in a store, whatever the clocks did
-	Ancestry         api.Ancestry   `json:",omitempty"` // of the cluster that made the backup
-	Keep             int            // see api.VolumeBackupPolicy
-	Unscheduled      bool           `json:",omitempty"` // see maxUnscheduled
-	NodeID           string
-	Copy             api.CopyRecord `json:",omitzero"`  // only with ID, Replaces and Backups; see run.compare
-	Moment           string         `json:",omitempty"` // see rpc.BackupResult
-	Flushed          time.Time      `json:",omitzero"`
-	Finished         time.Time      `json:",omitzero"`
-	Root             rpc.VolumeRoot
-	Log              *logBase `json:",omitempty"`
-	System           uint64   `json:",omitempty"` // see backupstate.Latest
-
-	format     int // as it was read; 0 for a new backup
-	repository repository
-	// whileRunning is only set in the result for "latest". It is the newest backup without AfterStop, if there is one.
-	whileRunning *manifest
-	replay       api.LogReplay // see replayed
-	hole         error         // see measureLogs
-}
-
 func (s store) path(parts ...string) string {
 	return path.Join("volumes", s.key.VolumeBackupFolder(), path.Join(parts...))
 }
-
-func (m *manifest) file() string { return m.repository.record(m.ID + manifestSuffix) }
-
-// fromThisCluster reports whether this very cluster made the backup. A cluster changes no other repositories, not even
-// its ancestors', because it can't know that they are gone.
-func (m *manifest) fromThisCluster() bool { return m.Ancestry.Equal(m.repository.ancestry) }
-
-// encode seals the manifest together with its name, so that it can't be copied to another volume. A backup keeps
-// its format when its expiry changes.
-func (m *manifest) encode() ([]byte, error) {
-	body, err := manifestFormat.Marshal(cmp.Or(m.format, manifestFormat.Latest()), m)
-	if err != nil {
-		return nil, err
-	}
-	content := m.repository.key.Seal(manifestLabel(m.file()), body)
-	if len(content) > maxManifestSize {
-		return nil, failure("the volume's directory has too many extended attributes")
-	}
-	return content, nil
-}
-
-func manifestLabel(file string) string { return "volume backup manifest " + file }
 
 // listing is what a store has for some volumes.
 type listing struct {
