@@ -215,7 +215,7 @@ func deploymentText(d *api.DeploymentView) string {
 
 // createdBy describes the author and origin of the current version.
 func createdBy(d *api.JobDiagnosis) (text string) {
-	if d.MadeBy != "" && !strings.HasPrefix(d.MadeBy, "leader/") {
+	if d.MadeBy != "" && !api.IsLoopAuthor(d.MadeBy) {
 		// Omit the author if the leader created the version, since MadeFrom already explains it.
 		text = ", by " + d.MadeBy
 	}

@@ -1,8 +1,6 @@
 package fsm
 
 import (
-	"strings"
-
 	"cube/api"
 	"cube/api/reason"
 	"cube/internal/model"
@@ -17,10 +15,9 @@ func (s *state) emit(e model.Event) {
 
 const maxEventDetail = 300 // maximum size of an event's reason, in bytes
 
-// userOf returns the name of the user who made a change. It returns "" for leader loops and nodes, whose names start
-// with leader/ or node/.
+// userOf returns the name of the user who made a change. It returns "" for leader loops and nodes.
 func userOf(who string) string {
-	if strings.HasPrefix(who, "leader/") || strings.HasPrefix(who, "node/") {
+	if api.IsLoopAuthor(who) || api.IsNodeAuthor(who) {
 		return ""
 	}
 	return who

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"slices"
-	"strings"
 
 	"cube/api"
 	"cube/api/reason"
@@ -103,7 +102,7 @@ func (m *Machine) try(raw []byte, v *Verdict) ([]api.Loss, error) {
 	if result := trial.dispatch(c); result.Err != nil {
 		return nil, result.Err
 	}
-	diff := comparison{before: &m.state.tables, after: &trial.tables, automatic: strings.HasPrefix(c.Who, "leader/")}
+	diff := comparison{before: &m.state.tables, after: &trial.tables, automatic: api.IsLoopAuthor(c.Who)}
 	diff.command(c.Body, trial.changes)
 	diff.reverts(trial.changes, v)
 	v.Data = diff.concernsData || len(diff.Losses) > 0

@@ -160,7 +160,7 @@ func (r *Replica) LoopState(name string) loop.State {
 		Machine: r.machine,
 		Now:     r.Time,
 		Apply: func(b fsm.Body) error {
-			_, err := r.Apply(b, Origin{Who: "leader/" + name})
+			_, err := r.Apply(b, LoopOrigin(name))
 			if losses := api.LossesOf(err); len(losses) > 0 { // A loop can't consent, so its step is just rejected.
 				return &api.Error{Code: api.CodeConflict, Message: losses[0].Message, Losses: losses}
 			}

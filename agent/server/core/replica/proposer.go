@@ -51,10 +51,10 @@ func UserOrigin(w api.WriteMeta) Origin {
 }
 
 // LoopOrigin returns the origin of a write by one of the leader's loops.
-func LoopOrigin(name string) Origin { return Origin{Who: "leader/" + name} }
+func LoopOrigin(name string) Origin { return Origin{Who: api.LoopAuthor(name)} }
 
 // NodeOrigin returns the origin of a write on behalf of a node.
-func NodeOrigin(node string) Origin { return Origin{Who: "node/" + node} }
+func NodeOrigin(node string) Origin { return Origin{Who: api.NodeAuthor(node)} }
 
 // Proposal is an entry that is being committed.
 type Proposal struct {

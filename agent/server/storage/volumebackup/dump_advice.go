@@ -25,7 +25,7 @@ func dumpAdvice(state *fsm.Snapshot, m *manifest, home api.VolumeBinding, homeWo
 			home.NodeName, m.fullName())
 	}
 	for _, w := range view.OlderDataWarnings(state, m.namespace(), m.Volume, m.Time) {
-		first = "Note that " + strings.TrimSuffix(w.Line(), ".") + ". " + first
+		first = "Note that " + w.Line() + ". " + first
 	}
 	return api.Errorf(api.CodeInvalid, "backup %.8[1]s is a dump, which only its database can load. %[2]sTo load it, run: cube volume backup get %[3]s %.8[1]s > dump && cube task exec -i -instance %[4]d %[5]s/%[6]s -- %[7]s < dump",
 		m.ID, first, m.fullName(), home.Slot, home.Job, home.Task, m.Loader)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"sync"
 	"time"
 
@@ -62,8 +61,15 @@ func (r *rehearsal) keepAlive(ctx context.Context) error {
 	if err != nil {
 		return api.Errorf(api.CodeConflict, "the rehearsal broke off on node %s: %v", r.result.NodeName, err)
 	}
-	text := fmt.Sprintf("the program exited with code %d: %s", code, joinLines(output.String()))
-	return notPassed{errors.New(strings.TrimSuffix(text, ": "))}
+	return notPassed{errors.New(describeExit("the program", code, joinLines(output.String())))}
+}
+
+func describeExit(what string, code int, output string) string {
+	text := fmt.Sprintf("%s exited with code %d", what, code)
+	if output == "" {
+		return text
+	}
+	return text + ": " + output
 }
 
 func (r *rehearsal) exec(ctx context.Context, request api.ExecRequest, output io.Writer) (int, error) {
@@ -206,8 +212,7 @@ func (r *rehearsal) repeatCommand(ctx context.Context) error {
 			return nil
 		default:
 			r.result.Output, r.result.OutputCut = output.String(), output.Cut()
-			text := fmt.Sprintf("the command exited with code %d: %s", code, brief.Text(joinLines(output.String()), 200))
-			r.say(strings.TrimSuffix(text, ": "))
+			r.say(describeExit("the command", code, brief.Text(joinLines(output.String()), 200)))
 		}
 	}
 	return r.timedOut()
