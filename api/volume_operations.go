@@ -152,8 +152,17 @@ type VolumeMove struct {
 	Warnings []Problem `json:",omitempty"`
 }
 
+// IsRestore reports whether the move replaces the volume's data with a backup, an upload or an earlier copy. A plain
+// move takes the present data to another node.
+func (m *VolumeMove) IsRestore() bool { return m.Backup != nil }
+
+// RestoresFrom reports whether the move is a restore with the given kind of source.
+func (m *VolumeMove) RestoresFrom(source RestoreSource) bool {
+	return m.IsRestore() && m.Backup.Source == source
+}
+
 // IsImport reports whether a user uploads the move's data.
-func (m *VolumeMove) IsImport() bool { return m.Backup != nil && m.Backup.Source == FromUpload }
+func (m *VolumeMove) IsImport() bool { return m.RestoresFrom(FromUpload) }
 
 // Cancelable reports whether the move can still fail or be canceled.
 func (m *VolumeMove) Cancelable() bool {
@@ -166,7 +175,7 @@ func (m *VolumeMove) Ended() bool { return m.Stage == MoveComplete || m.Stage ==
 // Locks reports whether the move prevents tasks from using the volume on the given node. A move always locks at least
 // one of its two nodes until it ends, so the original and the copy are never in use at the same time.
 func (m *VolumeMove) Locks(node string) bool {
-	if m.Backup != nil && m.Stage == MoveSwitched {
+	if m.IsRestore() && m.Stage == MoveSwitched {
 		return node == m.To // The other copy is replaced.
 	}
 	switch {

@@ -159,10 +159,10 @@ func moveDirection(m *api.VolumeMove) string {
 	if m.IsImport() {
 		return "from an import to " + m.ToName
 	}
-	if m.Backup != nil && m.Backup.Source != api.FromBackup {
+	if m.IsRestore() && m.Backup.Source != api.FromBackup {
 		return fmt.Sprintf("from copy %.8s on %s", m.Backup.ID, m.ToName)
 	}
-	if m.Backup != nil {
+	if m.IsRestore() {
 		return fmt.Sprintf("from backup %.8s to %s", m.Backup.ID, m.ToName)
 	}
 	return "from " + m.FromName + " to " + m.ToName

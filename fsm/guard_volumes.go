@@ -207,7 +207,7 @@ func (c *comparison) releases() {
 // restores finds the data that a new restore would replace.
 func (c *comparison) restores() {
 	for _, m := range c.after.volumes.moves {
-		if m.Backup == nil || c.before.volumes.move(m.ID) != nil {
+		if !m.IsRestore() || c.before.volumes.move(m.ID) != nil {
 			continue
 		}
 		name := m.Volume.Name

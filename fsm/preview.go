@@ -323,7 +323,7 @@ func (s *state) forgetPreview(namespace string) {
 	}
 	for _, b := range s.bindingsIn(namespace) {
 		s.stepVolume(s.VolumeAt(b.NodeID, b.Volume), volume.Released{})
-		s.noteCopies(b.NodeID, false)
+		s.noteCopies(b.NodeID)
 	}
 	for _, row := range s.addresses.freed.Items() {
 		if api.NamespaceOf(row.Job) == namespace {

@@ -200,7 +200,7 @@ func (s *state) deleteNode(n nodeRow) {
 	s.dropOrphans(func(o Orphan) bool { return o.NodeID == n.id })
 	s.nodes.rows.Delete(n)
 	s.nodes.reindex(n.node, nil)
-	s.noteCopies(n.id, false)
+	s.noteCopies(n.id)
 	s.nodes.updateDisconnected(n.handle, false)
 	s.nodes.order = &nodeOrder{}
 	s.touch(WatchKey{Table: TableNodes, Key: n.id})

@@ -122,7 +122,7 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 	}
 	s.refreshHostBindings(&node, !known)
 	s.noteRejoin(&node, !known)
-	s.noteCopies(node.ID, known && old.Restored)
+	s.noteReport(node.ID, known && old.Restored)
 	s.noteRollbacks(&node, old)
 	s.noteOrphans(&node, b.Orphans)
 	s.stopVanishedWriters(old, b.Present)

@@ -33,7 +33,7 @@ func (b *RenameNode) apply(s *state, _ string) Result {
 	setNodeName(&node, b.Name)
 	row.node = &node
 	s.putNode(row)
-	s.noteCopies(node.ID, false)
+	s.noteCopies(node.ID)
 	s.resourcesFreed() // a constraint may be waiting for this name
 	return s.done()
 }

@@ -241,7 +241,7 @@ func (c *ReleaseVolume) apply(s *state, _ string) Result {
 		stay = found != nil && found.State != api.CopyReplaced
 	}
 	s.stepVolume(s.VolumeAt(c.Node, c.Volume), volume.Released{Stay: stay})
-	s.noteCopies(c.Node, false)
+	s.noteCopies(c.Node)
 	// Blocked evaluations would be retried anyway, but they would still report their original cause.
 	for _, b := range slices.CompactFunc(bound, func(a, b api.VolumeBinding) bool { return a.Job == b.Job }) {
 		j := s.jobs.get(b.Job)

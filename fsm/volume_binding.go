@@ -193,7 +193,7 @@ func (s *state) placeVolume(job *api.Job, r *api.VolumeRequest, p *model.Placeme
 		label.Slot = p.Slot
 	}
 	s.stepVolume(s.volumeWithoutHome(p.Node, r.Source, label), placed)
-	s.noteCopies(p.Node, false) // The directory may exist.
+	s.noteCopies(p.Node) // The directory may exist.
 	return s.VolumeAt(p.Node, r.Source)
 }
 

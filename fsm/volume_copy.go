@@ -17,9 +17,11 @@ func (t *tables) controls(node string) bool {
 
 func eventNode(n *api.Node) volume.Node { return volume.Node{ID: n.ID, Name: n.Name} }
 
-// noteCopies updates the volumes to match a node's latest report. A node that is gone has no copies. restored is set
-// for the first report after a restore of the cluster.
-func (s *state) noteCopies(node string, restored bool) {
+// noteCopies updates the volumes to match a node's latest report. A node that is gone has no copies.
+func (s *state) noteCopies(node string) { s.noteReport(node, false) }
+
+// noteReport is noteCopies for a new report. restored is set for the first one after a restore of the cluster.
+func (s *state) noteReport(node string, restored bool) {
 	n := &api.Node{ID: node}
 	if row, ok := s.nodes.get(node); ok {
 		n = row.node
@@ -192,7 +194,7 @@ func (s *state) forgetCopy(node string, n *api.Node, found *api.NodeVolume) {
 	old.node.Volumes = slices.DeleteFunc(slices.Clone(old.node.Volumes),
 		func(o api.NodeVolume) bool { return o.Name == found.Name })
 	s.putNode(old)
-	s.noteCopies(node, false)
+	s.noteCopies(node)
 }
 
 // noteCopyStates updates api.NodeVolume.State.

@@ -48,7 +48,7 @@ func (s *state) beginMove(v api.Volume, m *api.VolumeMove) {
 }
 
 func (s *state) stopForMove(m *api.VolumeMove) {
-	if m.Backup == nil {
+	if !m.IsRestore() {
 		s.stopUsers(m.From, m.Volume.Name, reason.VolumeMovesTo.New(m.Volume.Name, m.ToName))
 		return
 	}
@@ -66,10 +66,10 @@ func (s *state) switchCopies(m *api.VolumeMove) {
 	switch {
 	case home != nil && home.ID != "":
 		m.Replaces = append([]string{home.ID}, home.Replaces...)
-	case m.Backup == nil:
+	case !m.IsRestore():
 		m.Replaces = []string{m.Volume.ID}
 	}
-	if m.Backup != nil && m.Backup.Source == api.FromTrash { // A snapshot may still know the copy that was deleted.
+	if m.RestoresFrom(api.FromTrash) { // A snapshot may still know the copy that was deleted.
 		m.Replaces = slices.Concat(m.Replaces, m.Volume.Replaces)
 	}
 	for _, other := range s.volumes.volumesOnNode(m.To, found.Name) {
@@ -79,16 +79,16 @@ func (s *state) switchCopies(m *api.VolumeMove) {
 	}
 	s.stepVolume(v, volume.Switched{Node: eventNode(to.node), ID: found.ID})
 	if m.From != m.To {
-		s.noteCopies(m.From, false) // The old home may be gone.
+		s.noteCopies(m.From) // The old home may be gone.
 	}
-	if m.Backup != nil {
+	if m.IsRestore() {
 		s.noteRestore(m, refOf(&v))
 	}
 }
 
 func (s *state) abandonCopy(m *api.VolumeMove) {
 	s.stepVolume(s.incomingVolume(m.To, m.Volume.Name), volume.Abandoned{Node: m.To})
-	s.noteCopies(m.To, false)
+	s.noteCopies(m.To)
 }
 
 // stopUsers stops the instances that use a node's volume.
@@ -177,7 +177,7 @@ func (t *tables) othersMaySwitch(m *api.VolumeMove) bool {
 }
 
 func (t *tables) mayAdvanceAlone(m *api.VolumeMove, to api.VolumeMoveStage) bool {
-	if m.Backup != nil {
+	if m.IsRestore() {
 		switch to {
 		case api.MoveChecking:
 			return m.Stage == to
@@ -187,7 +187,7 @@ func (t *tables) mayAdvanceAlone(m *api.VolumeMove, to api.VolumeMoveStage) bool
 	}
 	switch to {
 	case api.MoveStopping: // It goes along with a restore.
-		isChecked := func(o *api.VolumeMove) bool { return o.Backup != nil && o.Stage == api.MoveChecking }
+		isChecked := func(o *api.VolumeMove) bool { return o.IsRestore() && o.Stage == api.MoveChecking }
 		return m.Stage == api.MoveChecking && !slices.ContainsFunc(t.volumes.othersOfSet(m), isChecked)
 	case api.MoveCopying:
 		// The source node must be ready. If the node is down, its instances may still be writing to the volume even

@@ -91,7 +91,7 @@ func (t *tables) checkRestore(c *RestoreVolume) error {
 		if m.Volume.Name != name {
 			continue
 		}
-		sameData := m.Backup != nil && m.Backup.Lineage == c.Backup.Lineage && m.Cancelable()
+		sameData := m.IsRestore() && m.Backup.Lineage == c.Backup.Lineage && m.Cancelable()
 		locksSource := c.From != "" && m.Locks(c.From)
 		if sameData || m.Locks(c.To) || locksSource {
 			return t.moveInTheWay(m)

@@ -135,7 +135,7 @@ func UsedBy(v *api.VolumeView) string {
 		names = append(names, c.Name)
 	}
 	switch {
-	case v.Move != nil && v.Move.Backup != nil:
+	case v.Move != nil && v.Move.IsRestore():
 		return "restore to " + v.Move.ToName
 	case v.State == api.CopyConflicting && v.Move == nil:
 		return "nobody (a conflicting copy)"
@@ -194,11 +194,11 @@ func VolumeMoveText(m *api.VolumeMove) string {
 	switch {
 	case m.Stage == api.MoveStopping:
 		return "waiting for instances to stop using the volume"
-	case m.Stage == api.MoveChecking && m.Backup == nil:
+	case m.Stage == api.MoveChecking && !m.IsRestore():
 		return "waiting for the restore that it goes along with"
 	case m.Stage == api.MoveCopying && m.Received:
 		return "copied, waiting for the volumes that it goes along with"
-	case m.Stage == api.MoveSwitched && m.Backup != nil:
+	case m.Stage == api.MoveSwitched && m.IsRestore():
 		return "copied, waiting for " + m.ToName + " to put the files in place"
 	case m.Stage == api.MoveSwitched:
 		return "copied, waiting for " + m.FromName + " to delete the original"
@@ -206,13 +206,13 @@ func VolumeMoveText(m *api.VolumeMove) string {
 		return "failed (" + wording.Reason(m.Failure) + "), waiting for " + m.ToName + " to delete the copy"
 	case m.IsImport():
 		return "storing the imported files"
-	case m.Backup != nil && m.Backup.Source != api.FromBackup:
+	case m.IsRestore() && m.Backup.Source != api.FromBackup:
 		return "preparing the copy"
 	case m.Stage == api.MoveChecking && m.Total == 0:
 		return "reading the backup"
 	case m.Total == 0:
 		return "copying"
-	case m.Backup != nil && m.Stage == api.MoveCopying && m.Copied == m.Total:
+	case m.IsRestore() && m.Stage == api.MoveCopying && m.Copied == m.Total:
 		return "switching to the restored files"
 	}
 	return fmt.Sprintf("copying, %d%% of %s", 100*m.Copied/m.Total, wording.Size(m.Total))

@@ -24,7 +24,7 @@ func ForVolumeMove(ctx context.Context, m *Monitor, cluster api.Cluster, move *a
 	for !move.Ended() {
 		q := api.Query{Index: index, Wait: cleanupWait}
 		// A restored volume is only in place once the restore has ended.
-		finishingRestore := move.Backup != nil && move.Stage == api.MoveSwitched
+		finishingRestore := move.IsRestore() && move.Stage == api.MoveSwitched
 		working := move.Cancelable() || finishingRestore
 		if working && index > 0 {
 			q.Wait = watchWait

@@ -160,7 +160,7 @@ func (s *Service) countBase(v fsm.BackedUpVolume, row backupstate.Store) {
 // last one before the data shrank, don't keep the log of all the time since.
 func oldestBase(backups []*manifest, archive string, now time.Time) (oldest *manifest) {
 	for _, m := range backups {
-		if m.Log == nil || m.Log.Archive != archive {
+		if !m.isBase() || m.Log.Archive != archive {
 			continue
 		}
 		if oldest == nil || m.Expires.After(now) {
@@ -173,7 +173,7 @@ func oldestBase(backups []*manifest, archive string, now time.Time) (oldest *man
 // archivesOf returns the archives that some backups are bases of, in the same order.
 func archivesOf(backups []*manifest) (names []string) {
 	for _, m := range backups {
-		if m.Log != nil && !slices.Contains(names, m.Log.Archive) {
+		if m.isBase() && !slices.Contains(names, m.Log.Archive) {
 			names = append(names, m.Log.Archive)
 		}
 	}
@@ -196,7 +196,7 @@ func (r *run) logBases() backupstate.Bases {
 		return backupstate.Bases{}
 	}
 	return backupstate.Bases{Archive: names[0], Since: oldestBase(present, names[0], r.now()).Log.Complete,
-		Latest: present[0].Log != nil}
+		Latest: present[0].isBase()}
 }
 
 func (r *run) currentArchive() string {

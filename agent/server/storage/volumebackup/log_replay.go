@@ -91,7 +91,7 @@ func measureLogs(ctx context.Context, backups []*manifest) (err error) {
 func (f found) basesFor(newest *manifest) []*manifest {
 	seen := map[string]bool{}
 	return where(f.backups, func(m *manifest) bool {
-		if m.Log == nil || seen[m.To] || !m.sameHistory(newest) {
+		if !m.isBase() || seen[m.To] || !m.sameHistory(newest) {
 			return false
 		}
 		if m.Damaged && m != newest {
@@ -142,7 +142,7 @@ func (f found) withAllLog(ctx context.Context, newest *manifest) (*manifest, err
 	best := f.furthestBase(newest)
 	cluster := best.repository.ancestry
 	switch {
-	case best.Log == nil:
+	case !best.isBase():
 		return best, nil
 	case best.hole != nil:
 		return nil, best.explainBreak(best.hole)

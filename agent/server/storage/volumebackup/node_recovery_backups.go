@@ -129,7 +129,7 @@ func (r *nodeRecovery) chosenMoment(b api.VolumeBinding) string {
 // restoreOf returns the restore that has begun for a volume of the lost node, or nil.
 func (r *nodeRecovery) restoreOf(volume string) *api.VolumeMove {
 	for _, move := range r.state.VolumeMoves() {
-		if move.Volume.Name == volume && move.From == r.plan.NodeID && move.Backup != nil && move.Cancelable() {
+		if move.Volume.Name == volume && move.From == r.plan.NodeID && move.IsRestore() && move.Cancelable() {
 			return move
 		}
 	}

@@ -69,7 +69,7 @@ func (s *Service) RehearseVolumeBackup(ctx context.Context, name string, request
 
 // isPostgreSQL reports whether one of the backups is continuous.
 func (r *rehearsal) isPostgreSQL() bool {
-	return slices.ContainsFunc(r.backups, func(m *manifest) bool { return m.Log != nil })
+	return slices.ContainsFunc(r.backups, (*manifest).isBase)
 }
 
 func (r *rehearsal) note(format string, args ...any) {

@@ -90,7 +90,7 @@ func (r *rehearsal) restore(ctx context.Context) error {
 		}
 		move := &api.VolumeMove{ID: r.row.Job, Volume: c.Volume, To: c.To, Backup: &c.Backup}
 		change := model.VolumeChange{Step: model.VolumeMake, Name: m.Volume, Request: move.ID, Rehearsal: r.row.ID}
-		err = r.SendBackup(ctx, move, r.worker, change)
+		err = r.sendBackup(ctx, &r.downloads, move, r.worker, change) // A real restore must not wait for it.
 		if err == nil {
 			continue
 		}

@@ -64,7 +64,7 @@ func (s *Service) rehearseWhenDue(ctx context.Context) error {
 		var first fsm.BackedUpVolume
 		for _, v := range state.BackedUpVolumes() {
 			if v.Rehearsals.Undecided.Outcome == api.RehearsalRunning { // An earlier leader has started it.
-				s.recordScheduled(v,
+				_ = s.recordScheduled(v,
 					api.RehearsalRecord{Outcome: api.RehearsalInterrupted, Obstacle: api.ObstacleCluster})
 				return next, nil
 			}
@@ -84,20 +84,20 @@ func (s *Service) rehearseWhenDue(ctx context.Context) error {
 	})
 }
 
-// recordScheduled reports whether it has stored the record.
-func (s *Service) recordScheduled(v fsm.BackedUpVolume, r api.RehearsalRecord) bool {
+// recordScheduled stores a record. If that fails, the loop finds the rehearsal due or interrupted again.
+func (s *Service) recordScheduled(v fsm.BackedUpVolume, r api.RehearsalRecord) error {
 	r.Time = s.replica.Time()
 	r.Scheduled = true
 	_, err := s.replica.Apply(&fsm.RecordRehearsal{Lineages: map[string]string{v.Volume: v.Lineage}, Result: r},
 		replica.LoopOrigin("rehearsal"))
-	return err == nil
+	return err
 }
 
 // rehearseScheduled rehearses a volume's latest backup if there is room, and records what came of it.
 func (s *Service) rehearseScheduled(ctx context.Context, v fsm.BackedUpVolume) {
 	ctx, stores, end, err := s.begin(ctx)
 	if err != nil {
-		s.recordScheduled(v, api.RehearsalRecord{Outcome: api.RehearsalSkipped, Obstacle: api.ObstacleStore})
+		_ = s.recordScheduled(v, api.RehearsalRecord{Outcome: api.RehearsalSkipped, Obstacle: api.ObstacleStore})
 		return
 	}
 	defer end()
@@ -110,7 +110,7 @@ func (s *Service) rehearseScheduled(ctx context.Context, v fsm.BackedUpVolume) {
 	err = r.planScheduled(ctx, stores, v)
 	if err == nil {
 		// If the rehearsal ends this leadership, the next leader must not start it again at once.
-		if !s.recordScheduled(v, api.RehearsalRecord{Outcome: api.RehearsalRunning}) {
+		if err := s.recordScheduled(v, api.RehearsalRecord{Outcome: api.RehearsalRunning}); err != nil {
 			return
 		}
 		record.Outcome = api.RehearsalInterrupted
@@ -127,7 +127,7 @@ func (s *Service) rehearseScheduled(ctx context.Context, v fsm.BackedUpVolume) {
 	} else {
 		record.Obstacle = api.ObstacleCluster
 	}
-	s.recordScheduled(v, record)
+	_ = s.recordScheduled(v, record)
 }
 
 // planScheduled finds the backups, and a node that has room for them.
@@ -141,7 +141,7 @@ func (r *rehearsal) planScheduled(ctx context.Context, stores []store, v fsm.Bac
 	}
 	name := api.NamespaceOf(v.Writer.Job) + ":" + v.Volume
 	err := r.plan(ctx, stores, name)
-	if len(r.backups) > 0 && (r.backups[0].Log == nil || !r.backups[0].isPastOf(v)) {
+	if len(r.backups) > 0 && (!r.backups[0].isBase() || !r.backups[0].isPastOf(v)) {
 		return obstacle(api.ObstacleNoBase)
 	}
 	var size int64

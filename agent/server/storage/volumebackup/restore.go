@@ -153,7 +153,7 @@ func checkChangesData(state *fsm.Snapshot, m *manifest, node string) error {
 	if noData || otherData {
 		return nil
 	}
-	if m.whileRunning.Log != nil {
+	if m.whileRunning.isBase() {
 		return api.Errorf(api.CodeAmbiguous, "the latest backup has the data that job %q left when it stopped: instead of latest, give -at with a moment before the accident, or the ID %.8s for that data", m.Job, m.ID)
 	}
 	return api.Errorf(api.CodeAmbiguous, "the latest backup has the data that job %q left when it stopped, so give an ID instead of latest: %s is from before the stop, and %s from after it", m.Job, m.whileRunning, m)
@@ -161,7 +161,7 @@ func checkChangesData(state *fsm.Snapshot, m *manifest, node string) error {
 
 func latestRestore(state *fsm.Snapshot, m *manifest) *api.VolumeMove {
 	for _, move := range slices.Backward(state.VolumeMoves()) {
-		if move.Backup == nil || move.Backup.ID != m.ID {
+		if !move.IsRestore() || move.Backup.ID != m.ID {
 			continue
 		}
 		sameMoment := m.replay != api.ReplayToTime || move.Backup.Time.Equal(m.Time)

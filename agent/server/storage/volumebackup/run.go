@@ -121,7 +121,7 @@ func (s *Service) runDue(ctx context.Context, v fsm.BackedUpVolume, from *source
 		}
 		s.dispatcher.AwaitNode(ctx, from.NodeID)
 		_, unreachable := s.dispatcher.WorkerOf(from.NodeID)
-		if unreachable != nil && r.now().Before(nextBackup(r.status, false)) {
+		if unreachable != nil && r.now().Before(backupDeadline(r.status)) {
 			return unreachable // The node may be restarting.
 		}
 		if refused := r.checkLimit(from); refused != nil {

@@ -28,30 +28,34 @@ const (
 	readBackParts    = 7
 )
 
-// nextBackup returns when a backup should start. If the volume isn't ready, that time is later. The attempt will
-// then probably fail, but its error tells the user why there is no backup.
-func nextBackup(s backupstate.Store, ready bool) time.Time {
-	due := api.Latest(s.LastGood.Add(s.Every), s.Since)
-	var grace time.Duration // how much longer it waits for a volume that isn't ready
+// nextBackup returns when a backup should start if the volume is ready.
+func nextBackup(s backupstate.Store) time.Time {
 	switch s.State() {
 	case backupstate.StateFinal:
-		due = s.Stopped
-		grace = patience
+		return s.Stopped
 	case backupstate.StateRetrying:
-		due = s.FailedAt.Add(quietRetry)
+		return s.FailedAt.Add(quietRetry)
 	case backupstate.StateFailing:
-		due = s.FailedAt.Add(backoff.Delay(firstRetry, s.Every, s.Retries()))
+		return s.FailedAt.Add(backoff.Delay(firstRetry, s.Every, s.Retries()))
 	case backupstate.StateDamaged:
-		due = s.FailedAt.Add(min(s.Every, damageDelay))
+		return s.FailedAt.Add(min(s.Every, damageDelay))
+	}
+	return api.Latest(s.LastGood.Add(s.Every), s.Since)
+}
+
+// backupDeadline returns when a backup starts even if the volume isn't ready. The attempt will then probably fail, but
+// its error tells the user why there is no backup.
+func backupDeadline(s backupstate.Store) time.Time {
+	due := nextBackup(s)
+	switch s.State() {
+	case backupstate.StateFinal:
+		return due.Add(patience)
 	case backupstate.StateFirst:
-		grace = s.Every
+		return due.Add(s.Every)
 	case backupstate.StateCurrent:
-		grace = min(s.Every, patience)
+		return due.Add(min(s.Every, patience))
 	}
-	if ready {
-		return due
-	}
-	return due.Add(grace)
+	return due
 }
 
 func backupDue(state *fsm.Snapshot, v *source, s backupstate.Store, now time.Time) bool {
@@ -62,17 +66,15 @@ func backupDue(state *fsm.Snapshot, v *source, s backupstate.Store, now time.Tim
 	switch {
 	case !row.TakesBackups(s):
 		return false
-	case now.Before(nextBackup(s, true)):
+	case now.Before(nextBackup(s)):
 		return now.Sub(s.LastGood) > firstRetry && v.ready(state) && v.lacksCommonMoment(state, s)
-	case !s.Stopped.IsZero():
-		if !v.stopped(state) {
-			return false
-		}
-		ready := v.check(state) == nil
-		return !now.Before(nextBackup(s, ready))
+	}
+	overdue := !now.Before(backupDeadline(s))
+	if !s.Stopped.IsZero() {
+		return v.stopped(state) && (overdue || v.check(state) == nil)
 	}
 	replaying := s.Log.Starting && s.Log.Error == "" // PostgreSQL opens its port long before it allows a base.
-	return !now.Before(nextBackup(s, v.ready(state) && !replaying))
+	return overdue || (v.ready(state) && !replaying)
 }
 
 func readBackDue(s backupstate.Store, now time.Time) bool {

@@ -18,7 +18,12 @@ import (
 
 // SendBackup makes one attempt to copy the backup of a restore to its node. Errors with CodeConflict are final.
 func (s *Service) SendBackup(ctx context.Context, move *api.VolumeMove, to rpc.Worker, c model.VolumeChange) error {
-	return s.readForRestore(ctx, move, func(ctx context.Context, m *manifest) error {
+	return s.sendBackup(ctx, &s.restores, move, to, c)
+}
+
+func (s *Service) sendBackup(ctx context.Context, pool *share.ByRoot, move *api.VolumeMove, to rpc.Worker,
+	c model.VolumeChange) error {
+	return s.readForRestore(ctx, pool, move, func(ctx context.Context, m *manifest) error {
 		order := rpc.RestoreOrder{Change: c, Password: m.repository.password(),
 			Snapshot: m.ID, Size: m.Size, Root: m.Root}
 		log, err := m.openLog(ctx)
@@ -34,12 +39,12 @@ func (s *Service) SendBackup(ctx context.Context, move *api.VolumeMove, to rpc.W
 
 // CheckBackup reads the whole backup of a restore.
 func (s *Service) CheckBackup(ctx context.Context, move *api.VolumeMove) error {
-	return s.readForRestore(ctx, move, func(ctx context.Context, m *manifest) error {
+	return s.readForRestore(ctx, &s.restores, move, func(ctx context.Context, m *manifest) error {
 		return m.dump(ctx, "/", func(context.Context) io.Writer { return io.Discard })
 	})
 }
 
-func (s *Service) readForRestore(ctx context.Context, move *api.VolumeMove,
+func (s *Service) readForRestore(ctx context.Context, pool *share.ByRoot, move *api.VolumeMove,
 	read func(context.Context, *manifest) error) error {
 	ctx, stores, end, err := s.begin(ctx)
 	if err != nil {
@@ -47,7 +52,7 @@ func (s *Service) readForRestore(ctx context.Context, move *api.VolumeMove,
 	}
 	defer end()
 	namespace := api.NamespaceOf(move.Backup.Job)
-	err = inPool(ctx, s.poolFor(move), api.RootNamespace(namespace), func() error {
+	err = inPool(ctx, pool, api.RootNamespace(namespace), func() error {
 		m, err := findByID(ctx, stores, path.Join(namespace, move.Volume.Name), move.Backup.ID)
 		if err != nil {
 			return err
@@ -80,12 +85,4 @@ func findByID(ctx context.Context, stores []store, folder, id string) (_ *manife
 		failed = cmp.Or(failed, err)
 	}
 	return nil, cmp.Or(failed, failure("backup %.8s no longer exists", id))
-}
-
-// poolFor keeps a rehearsal, whose moves have no stage, from holding up a real restore.
-func (s *Service) poolFor(move *api.VolumeMove) *share.ByRoot {
-	if move.Stage == "" {
-		return &s.downloads
-	}
-	return &s.restores
 }

@@ -106,7 +106,7 @@ func (r *run) settleSystem(m *manifest, from *source, running uint64) error {
 // checkSystem reads the system identifier from the files of a backup that is not a base. settleSystem misses a
 // database that has started over and then stopped without ever answering.
 func (r *run) checkSystem(ctx context.Context, m *manifest) error {
-	bases := where(r.backups, func(b *manifest) bool { return b.Log != nil && b.Log.System == m.System })
+	bases := where(r.backups, func(b *manifest) bool { return b.isBase() && b.Log.System == m.System })
 	if len(bases) == 0 {
 		return nil
 	}

@@ -108,7 +108,7 @@ func (c *catalog) delete(ctx context.Context, v *api.VolumeView, noUndo bool,
 	deleted.Trash, deleted.Problem = nil, nil
 	if done.Trashed != nil {
 		deleted.Trash = []api.TrashedCopy{*done.Trashed}
-		c.awaitTrash(ctx, n.ID, done.Trashed.ID, true)
+		c.awaitReport(ctx, n.ID, func(n *api.Node) bool { return hasTrashed(n, done.Trashed.ID) })
 	}
 	return &deleted, nil
 }

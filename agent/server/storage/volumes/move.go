@@ -33,7 +33,7 @@ func (s *Service) MoveVolume(ctx context.Context, name string, r api.VolumeMoveR
 	}
 	if m := lockingMove(snapshot, to.ID, name); m != nil && m.Cancelable() {
 		sameNodes := m.To == to.ID && (api.VolumeLocation{Node: r.From}).Matches(m.From, m.FromName)
-		if m.Backup == nil && sameNodes && view.SeesVolume(p, &m.Volume) {
+		if !m.IsRestore() && sameNodes && view.SeesVolume(p, &m.Volume) {
 			return view.FilterMove(p, m), nil
 		}
 	}

@@ -99,12 +99,12 @@ func (v *moveLoop) drive(ctx context.Context, id string) {
 
 func (v *moveLoop) step(ctx context.Context, s *fsm.Snapshot, m *api.VolumeMove) error {
 	var displaced error
-	if m.Backup != nil {
+	if m.IsRestore() {
 		displaced = s.CheckDisplaced(m)
 	}
 	lost := lostNode(s, m)
 	switch {
-	case m.Stage == api.MoveSwitched && m.Backup != nil:
+	case m.Stage == api.MoveSwitched && m.IsRestore():
 		return v.install(ctx, s, m)
 	case m.Stage == api.MoveSwitched:
 		return v.retire(ctx, s, m)
@@ -115,7 +115,7 @@ func (v *moveLoop) step(ctx context.Context, s *fsm.Snapshot, m *api.VolumeMove)
 		return nil
 	case displaced != nil:
 		return displaced
-	case m.Stage == api.MoveChecking && m.Backup == nil:
+	case m.Stage == api.MoveChecking && !m.IsRestore():
 		v.advance(m, fsm.AdvanceVolumeMove{Stage: api.MoveStopping})
 		return nil
 	case m.Stage == api.MoveChecking:
@@ -156,7 +156,7 @@ func lostNode(s *fsm.Snapshot, m *api.VolumeMove) api.Reason {
 		n := s.Node(id)
 		return n == nil || n.Status == api.NodeDown
 	}
-	if m.Backup == nil && lost(m.From) {
+	if !m.IsRestore() && lost(m.From) {
 		return reason.VolumeNodeLost.New(m.FromName)
 	}
 	if lost(m.To) {
@@ -173,7 +173,7 @@ func changeFor(m *api.VolumeMove, step model.VolumeStep) model.VolumeChange {
 	if len(m.Replaces) > 0 {
 		c.Copy = m.Replaces[0]
 	}
-	if m.Backup != nil {
+	if m.IsRestore() {
 		c.Restore = m.ID
 		c.NoUndo = m.Backup.NoUndo
 		c.Overwrite = m.Backup.Replace
@@ -187,7 +187,7 @@ func (v *moveLoop) progress(ctx context.Context, m *api.VolumeMove) (*model.Volu
 	ctx, cancel := context.WithTimeout(ctx, copyCallTimeout)
 	defer cancel()
 	done, err := v.Worker.change(ctx, m.To, changeFor(m, model.VolumeProgress))
-	fromVolume := m.Backup != nil && m.Backup.Source == api.FromVolume
+	fromVolume := m.RestoresFrom(api.FromVolume)
 	if err != nil || !fromVolume {
 		return done, err
 	}
@@ -229,11 +229,11 @@ func (v *moveLoop) copy(ctx context.Context, m *api.VolumeMove) error {
 	if m.IsImport() {
 		return v.copyUpload(ctx, m, to)
 	}
-	if m.Backup != nil && m.Backup.Source == api.FromTrash {
+	if m.RestoresFrom(api.FromTrash) {
 		order := rpc.RestoreOrder{Change: changeFor(m, model.VolumeMake), Trashed: m.Backup.ID, Size: m.Volume.Size}
 		return to.RestoreVolume(ctx, order, http.NotFoundHandler())
 	}
-	if m.Backup != nil {
+	if m.IsRestore() {
 		return v.Backups.SendBackup(ctx, m, to, changeFor(m, model.VolumeMake))
 	}
 	from, err := v.Worker(m.From)

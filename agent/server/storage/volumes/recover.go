@@ -153,7 +153,7 @@ func (s *Service) RecoverVolume(ctx context.Context, name string, r api.VolumeRe
 	if err := authorizeSwap(p, snapshot, cmp.Or(from, spare.in)); err != nil {
 		return nil, err
 	}
-	isThis := func(m *api.VolumeMove) bool { return m.Backup != nil && m.Backup.ID == spare.id }
+	isThis := func(m *api.VolumeMove) bool { return m.IsRestore() && m.Backup.ID == spare.id }
 	if m := spare.in.Move; m != nil && isThis(m) {
 		return view.FilterMove(p, m), nil
 	}
@@ -251,14 +251,18 @@ func (s *Service) erase(ctx context.Context, name string, r api.VolumeRemoval,
 		s.audit.RecordFailure(ctx, w.Audit, err)
 		return nil, withNode(n, err)
 	}
-	s.catalog.awaitTrash(ctx, n.ID, spare.id, false)
+	s.catalog.awaitReport(ctx, n.ID, func(n *api.Node) bool { return !hasTrashed(n, spare.id) })
 	return &api.VolumeView{NodeVolume: api.NodeVolume{Name: name}, NodeID: n.ID, NodeName: n.Name}, nil
 }
 
-// awaitTrash gives a node time to report a change to its trash, so that the user's next command sees it.
-func (c *catalog) awaitTrash(ctx context.Context, node, id string, listed bool) {
+// awaitReport gives a node time to report a change, so that the user's next command sees it.
+func (c *catalog) awaitReport(ctx context.Context, node string, showsChange func(*api.Node) bool) {
 	_ = c.await(ctx, node, func(s *fsm.Snapshot) bool { // The change itself has succeeded.
 		n := s.Node(node)
-		return n == nil || slices.ContainsFunc(n.Trash, func(t api.TrashedCopy) bool { return t.ID == id }) == listed
+		return n == nil || showsChange(n)
 	})
+}
+
+func hasTrashed(n *api.Node, id string) bool {
+	return slices.ContainsFunc(n.Trash, func(t api.TrashedCopy) bool { return t.ID == id })
 }
