@@ -146,17 +146,6 @@ type comparison struct {
 	deleted   bool // see ReleaseVolume
 	// concernsData is set if there could be a loss in a slightly different state. See Verdict.Data.
 	concernsData bool
-	compared     map[WatchKey]bool
-}
-
-// firstVisit reports whether the row has yet to be compared, and notes that it has been.
-func (c *comparison) firstVisit(k WatchKey) bool {
-	if c.compared == nil {
-		c.compared = map[WatchKey]bool{}
-	}
-	seen := c.compared[k]
-	c.compared[k] = true
-	return !seen
 }
 
 // command compares the rows that a command has changed.
@@ -182,30 +171,35 @@ func (c *comparison) command(body Body, changes []WatchKey) {
 		c.concernsData = true
 		c.unlocked(b.Node)
 	}
+	compared := map[WatchKey]bool{}
 	for _, k := range changes {
+		if k.Table == TableAllocations || compared[k] { // Allocations have no data, and there may be very many.
+			continue
+		}
+		compared[k] = true
 		c.row(k)
 	}
 }
 
 func (c *comparison) row(k WatchKey) {
-	switch {
-	case k.Table == TableJobs && c.firstVisit(k):
+	switch k.Table {
+	case TableJobs:
 		c.concernsData = c.concernsData || c.hasData(k.Key)
 		if target := c.revertedJob(k.Key, reason.Reverted); target != nil {
 			c.downgrades(c.before.currentJob(k.Key), target)
 		}
 		c.job(k.Key, c.after.currentJob(k.Key))
-	case k.Table == TableNodes && c.firstVisit(k):
+	case TableNodes:
 		c.node(k.Key)
-	case k.Table == TableVolumes && c.firstVisit(k):
+	case TableVolumes:
 		c.concernsData = true
 		c.releases()
 		c.hostReleases()
 		c.restores()
-	case k.Table == TableGrants && c.firstVisit(k):
+	case TableGrants:
 		// A change of host access may take rights from the callers of the commands that follow this one.
 		c.concernsData = c.concernsData || !slices.Equal(c.before.HostNamespaces(), c.after.HostNamespaces())
-	case k.Table == TableSecrets && c.firstVisit(k):
+	case TableSecrets:
 		c.concernsData = true
 		c.passwords()
 	}

@@ -54,7 +54,7 @@ func inDirectory[T any](ctx context.Context, d *directory, call func(*os.Root) (
 			return none, withoutPath(err)
 		}
 		defer root.Close()
-		if err := d.marker.check(root); err != nil {
+		if err := d.marker.admit(root); err != nil {
 			return none, err
 		}
 		result, err := call(root)

@@ -44,8 +44,8 @@ func newDiskMarker(dataDir, directory string) *diskMarker {
 	return &diskMarker{record: record, fstab: "/etc/fstab", mounts: "/proc/self/mounts"}
 }
 
-// check fails if root isn't on the expected disk, and records a new ID. Its errors never wrap fs.ErrNotExist.
-func (m *diskMarker) check(root *os.Root) error {
+// admit fails if root isn't on the expected disk, and records a new ID. Its errors never wrap fs.ErrNotExist.
+func (m *diskMarker) admit(root *os.Root) error {
 	if m == nil {
 		return nil
 	}
@@ -123,7 +123,7 @@ func (m *diskMarker) checkMounted(directory string) error {
 	return nil
 }
 
-// create gives the directory an ID, unless it has one. The directory must have passed check.
+// create gives the directory an ID, unless it has one. The directory must have been admitted.
 func (m *diskMarker) create(root *os.Root) error {
 	if m == nil {
 		return nil
@@ -132,13 +132,13 @@ func (m *diskMarker) create(root *os.Root) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if len(id) > 0 { // Another server may have written it since the check.
-		return m.check(root)
+	if len(id) > 0 { // Another server may have written it since then.
+		return m.admit(root)
 	}
 	if err := atomicfile.CopyIn(root, markerName, strings.NewReader(rand.Text()+"\n")); err != nil {
 		return err
 	}
-	return m.check(root)
+	return m.admit(root)
 }
 
 func readMarker(root *os.Root) ([]byte, error) {

@@ -21,7 +21,7 @@ import (
 func (s *Service) backUp(ctx context.Context, r *run, progress func(api.VolumeBackupProgress)) (*manifest, error) {
 	// The instance may have been replaced while this backup waited for its turn.
 	state := s.replica.Snapshot()
-	found, _ := findSources(state)
+	found := findSources(state)
 	from := found[r.volume.VolumeKey]
 	if from == nil || from.VolumeHome != r.volume.VolumeHome {
 		return nil, errVolumeChanged()
@@ -245,7 +245,8 @@ func (r *run) undo(ctx context.Context, repo repository, before []string, cause 
 	if err != nil || len(before) == 0 {
 		return cause // Anything that is left goes with the next prune.
 	}
-	if err := r.check(ctx, repo, 0, 0); isDamage(err) {
+	if err := repo.check(ctx, where(r.backups, repo.holds), ""); isDamage(err) {
+		r.recordDamage(ctx, repo, err)
 		return err
 	}
 	return cause

@@ -50,7 +50,7 @@ func (s *Service) selectSources(p *api.Permissions, name, instance string) (sele
 	if err := s.replica.Snapshot().CheckNotHeld(); err != nil {
 		return nil, err
 	}
-	all, _ := findSources(s.replica.Snapshot())
+	all := findSources(s.replica.Snapshot())
 	for _, v := range all {
 		if !p.Sees(v.job.Name) {
 			continue
@@ -89,7 +89,7 @@ func (s *Service) backUpNow(ctx context.Context, from *source, to store, consent
 	}
 	report(api.VolumeBackupProgress{Stage: api.BackupWaiting})
 	// The loop may not have seen the volume yet.
-	found, _ := findSources(s.replica.Snapshot())
+	found := findSources(s.replica.Snapshot())
 	for _, c := range scheduleChanges(s.replica.Snapshot(), found, s.addresses()) {
 		if _, err := s.replica.Apply(c, replica.LoopOrigin("volume-backup")); err != nil {
 			return nil, err

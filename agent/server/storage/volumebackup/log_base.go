@@ -75,7 +75,7 @@ func (m *manifest) ownLogError(err error) error {
 	return err
 }
 
-// checkOwnLogs is like checkLog for the own logs of the bases among some backups.
+// checkOwnLogs looks for holes in the own logs of the bases among some backups, and reads a part of each.
 func checkOwnLogs(ctx context.Context, backups []*manifest, part, parts int) error {
 	for _, m := range where(backups, (*manifest).isBase) {
 		x, err := m.openOwnLog(ctx)
@@ -206,8 +206,8 @@ func (r *run) currentArchive() string {
 	return r.status.Log.Archive
 }
 
-// checkLog looks for holes in an archive, and reads a part of it. Damage ends the archive.
-func (r *run) checkLog(ctx context.Context, name string, part, parts int) error {
+// readLogPart looks for holes in an archive, and reads a part of it. Damage ends the archive.
+func (r *run) readLogPart(ctx context.Context, name string, part, parts int) error {
 	base := oldestBase(r.backups, name, r.now())
 	if base == nil {
 		return nil

@@ -25,7 +25,7 @@ func (f *follower) connect(ctx context.Context, to store, from *source) (err err
 	case from.row.ID == 0 || !f.service.dispatcher.Reaches(f.service.replica.Snapshot().Node(from.NodeID)):
 		return errNotRunning
 	case f.database != nil && slices.Equal(slots, f.slots):
-		return f.checkAgain(ctx)
+		return f.prepareAgain(ctx)
 	}
 	f.disconnect()
 	f.slots = slots
@@ -50,9 +50,9 @@ func (f *follower) connect(ctx context.Context, to store, from *source) (err err
 	return err
 }
 
-// checkAgain repeats the check of the database's settings if that is due or requested. It ignores all errors except
+// prepareAgain checks the database's settings and its slot if that is due or requested. It ignores all errors except
 // refusals: the check needs a second connection, and the copying must continue if the database has none to spare.
-func (f *follower) checkAgain(ctx context.Context) error {
+func (f *follower) prepareAgain(ctx context.Context) error {
 	asked := f.checkAsked.Swap(false)
 	if !asked && time.Now().Before(f.checkDue) {
 		return nil

@@ -141,12 +141,7 @@ func (f *follower) run(ctx context.Context) {
 	defer f.disconnect()
 	helpers.Go(func() { // A round may hang, so it can't report its own lag.
 		defer cancel()
-		for signal.Pause(ctx, time.Second) {
-			more := f.report()
-			if !more {
-				return
-			}
-		}
+		f.report(ctx)
 	})
 	helpers.Go(func() {
 		for signal.Pause(ctx, mergeInterval) {

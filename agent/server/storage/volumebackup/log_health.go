@@ -12,21 +12,27 @@ import (
 	"cube/fsm"
 	"cube/fsm/backupstate"
 	"cube/internal/lib/share"
+	"cube/internal/lib/signal"
 )
 
-// report records the log's health, and tells whether there is more to follow.
-func (f *follower) report() bool {
-	_ = f.save() // The next call tries again.
-	v, from, _ := f.find()
-	row, _ := v.Store(f.key.to)
-	if from == nil {
-		return false
+// report records the log's health every second, until there is no more to follow.
+func (f *follower) report(ctx context.Context) {
+	for signal.Pause(ctx, time.Second) {
+		_ = f.save() // The next second brings another try.
+		v, from, _ := f.find()
+		if from == nil {
+			return
+		}
+		running := from.row.ID != 0
+		if running && !from.row.Wanted() { // The instance is about to stop, so copy its log while that is possible.
+			f.triggerRound()
+		}
+		row, _ := v.Store(f.key.to)
+		stopped := !from.active && !running
+		if stopped && !row.Log.Until.IsZero() {
+			return
+		}
 	}
-	running := from.row.ID != 0
-	if running && !from.row.Wanted() { // The instance is about to stop, so copy its log while that is possible.
-		f.triggerRound()
-	}
-	return from.active || running || row.Log.Until.IsZero()
 }
 
 func (f *follower) row() backupstate.Store {

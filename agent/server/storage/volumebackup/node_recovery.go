@@ -37,9 +37,12 @@ func (s *Service) PlanNodeRecovery(ctx context.Context, node string) (*api.NodeR
 	if err := r.state.CheckNotHeld(); err != nil {
 		return nil, err
 	}
-	if err := r.findNode(node); err != nil {
+	id, name, err := r.findNode(node)
+	if err != nil {
 		return nil, err
 	}
+	r.node = r.state.Node(id)
+	r.plan = api.NodeRecovery{NodeID: id, NodeName: name, Removed: r.node == nil, Steps: []api.RecoveryStep{}}
 	if err := r.checkLost(ctx); err != nil {
 		return nil, err
 	}
@@ -91,7 +94,7 @@ func (r *nodeRecovery) holdReleases() {
 
 // findNode also finds a removed node that slots still wait for. If several nodes match, it prefers
 // those that aren't connected, because a replacement machine may have the lost one's name.
-func (r *nodeRecovery) findNode(text string) error {
+func (r *nodeRecovery) findNode(text string) (id, name string, _ error) {
 	names := map[string]string{}
 	for _, b := range r.state.AllVolumeBindings() {
 		names[b.NodeID] = b.NodeName
@@ -113,14 +116,12 @@ func (r *nodeRecovery) findNode(text string) error {
 	}
 	switch len(found) {
 	case 0:
-		return api.Errorf(api.CodeNotFound, "no node matches %.80q, and no instance waits for one. It may have been recovered already: see 'cube node status'", text)
+		return "", "", api.Errorf(api.CodeNotFound, "no node matches %.80q, and no instance waits for one. It may have been recovered already: see 'cube node status'", text)
 	case 1:
-		r.node = r.state.Node(found[0])
-		r.plan = api.NodeRecovery{NodeID: found[0], NodeName: names[found[0]], Removed: r.node == nil,
-			Steps: []api.RecoveryStep{}}
-		return nil
+		return found[0], names[found[0]], nil
 	}
-	return api.Errorf(api.CodeAmbiguous, "%q matches %d nodes. Use an ID: %s", text, len(found), brief.List(found, 10))
+	return "", "", api.Errorf(api.CodeAmbiguous, "%q matches %d nodes. Use an ID: %s", text, len(found),
+		brief.List(found, 10))
 }
 
 func (r *nodeRecovery) connected(node string) bool {
@@ -168,10 +169,15 @@ func (r *nodeRecovery) stepFor(ctx context.Context, b api.VolumeBinding) api.Rec
 	}
 	wanted := slices.ContainsFunc(r.state.VolumeBindingsOn(b.NodeID, b.Volume),
 		func(b api.VolumeBinding) bool { return b.Use.BackedUp })
-	var m *manifest
+	var usable []*manifest
 	var err error
 	if wanted || len(d.Backups) > 0 {
-		m, step.Warnings, err = r.latestBackup(ctx, &d)
+		usable, step.Warnings, err = r.usableBackups(ctx, &d)
+	}
+	var m *manifest
+	if len(usable) > 0 {
+		m = usable[0]
+		r.past[d.Volume] = usable
 	}
 	switch {
 	case err != nil && m != nil:

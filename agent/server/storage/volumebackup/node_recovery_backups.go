@@ -12,10 +12,11 @@ import (
 	"cube/fsm"
 )
 
-// latestBackup returns what "latest" means for the data, or nil if it has no backup. A store may have been lost with
-// the machine, so one that can't be read only causes a warning if another has a backup.
-func (r *nodeRecovery) latestBackup(ctx context.Context,
-	d *api.VolumeData) (_ *manifest, warnings []api.Problem, _ error) {
+// usableBackups returns the backups that a recovery may use. The first is what "latest" means for the data, and may
+// come with an error that speaks against it. A store may have been lost with the machine, so one that can't be read
+// only causes a warning if another has a backup.
+func (r *nodeRecovery) usableBackups(ctx context.Context,
+	d *api.VolumeData) (_ []*manifest, warnings []api.Problem, _ error) {
 	ctx, stores, end, err := r.begin(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -48,15 +49,15 @@ func (r *nodeRecovery) latestBackup(ctx context.Context,
 	case latest.Damaged:
 		err = fmt.Errorf("the latest backup %s may be damaged", latest)
 	}
-	r.past[d.Volume] = append([]*manifest{latest}, where(f.backups, func(m *manifest) bool {
+	others := where(f.backups, func(m *manifest) bool {
 		return (m.sameHistory(latest) || m.isPastOf(row)) && !m.Damaged && !m.Foreign && !m.Dump
-	})...)
-	return latest, warnings, err
+	})
+	return append([]*manifest{latest}, others...), warnings, err
 }
 
 // chooseMoments gives each restore its backup. The volumes that share their pauses get the latest one that all have.
 func (r *nodeRecovery) chooseMoments() {
-	found, _ := findSources(r.state)
+	found := findSources(r.state)
 	warned := map[string]bool{} // by the first volume of a set
 	for i := range r.plan.Steps {
 		step := &r.plan.Steps[i]

@@ -115,7 +115,7 @@ func (l *scheduleLoop) Run(ctx context.Context) error {
 		if state.Held() { // The stores refuse to write.
 			return next, nil
 		}
-		found, asked := findSources(state)
+		found := findSources(state)
 		for _, c := range scheduleChanges(state, found, l.stores()) {
 			_ = l.Apply(c) // The next pass tries again.
 		}
@@ -127,7 +127,7 @@ func (l *scheduleLoop) Run(ctx context.Context) error {
 				l.advance(ctx, state, v, found[v.VolumeKey], s)
 			}
 		}
-		if asked || len(volumes) > 0 {
+		if len(volumes) > 0 || asksForBackups(state) {
 			next = loop.Wakeup{At: l.Now().Add(passInterval)}
 		}
 		return next, nil

@@ -108,7 +108,7 @@ func TestLastBackup(t *testing.T) {
 			var v fsm.BackedUpVolume
 			var from *source
 			due := func() bool {
-				found, _ := findSources(c.Machine.Snapshot())
+				found := findSources(c.Machine.Snapshot())
 				for _, change := range scheduleChanges(c.Machine.Snapshot(), found, []string{"/backups"}) {
 					c.Apply(change)
 				}

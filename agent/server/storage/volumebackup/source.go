@@ -43,17 +43,29 @@ func (v *source) rank() (n int) {
 // sources is a set of volumes with a backup block.
 type sources map[fsm.VolumeKey]*source
 
-// findSources also reports whether any job has a backup block, even if its volume doesn't exist yet.
-func findSources(s *fsm.Snapshot) (found sources, asked bool) {
-	found = sources{}
+func findSources(s *fsm.Snapshot) sources {
+	found := sources{}
 	for j := range s.Jobs() {
-		asked = found.addJob(s, j) || asked
+		found.addJob(s, j)
 	}
 	for _, v := range s.BackedUpVolumes() {
 		found.addOrphan(s, v)
 	}
 	found.join(s)
-	return found, asked
+	return found
+}
+
+// asksForBackups reports whether any job has a backup block, even if its volume doesn't exist yet.
+func asksForBackups(s *fsm.Snapshot) bool {
+	hasBlock := func(r api.VolumeRequest) bool { return r.Backup != nil }
+	for j := range s.Jobs() {
+		for _, t := range j.Tasks {
+			if j.Parent == "" && slices.ContainsFunc(t.Volumes, hasBlock) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // addOrphan adds a volume whose job or task is gone, until it has had its last backup. The job and the task of such a
@@ -123,19 +135,17 @@ func (v *source) empty(s *fsm.Snapshot) bool {
 	return n.Volume(v.Volume).Empty || !n.Volume(v.Volume).Filled
 }
 
-func (found sources) addJob(s *fsm.Snapshot, j *api.Job) (asked bool) {
+func (found sources) addJob(s *fsm.Snapshot, j *api.Job) {
 	if j == nil || j.Parent != "" {
-		return false
+		return
 	}
 	for _, t := range j.Tasks {
 		for i, r := range t.Volumes {
 			if r.Backup != nil {
-				asked = true
 				found.addSlots(s, source{job: j, task: t, policy: *r.Backup}, i)
 			}
 		}
 	}
-	return asked
 }
 
 // addSlots adds the volumes that a task's instances use, and those that its slots are bound to.

@@ -129,7 +129,7 @@ func (s *Service) backUpTogether(ctx context.Context, runs []*run, namespace str
 // otherMoments warns about the volumes that were copied in one pause with a backup, but keep other data when that is
 // restored. node has the backup's volume.
 func otherMoments(p *api.Permissions, state *fsm.Snapshot, m *manifest, node string) (warnings []api.Problem) {
-	found, _ := findSources(state)
+	found := findSources(state)
 	v := found[fsm.VolumeKey{NodeID: node, Volume: m.Volume}]
 	if v == nil || m.Moment == "" {
 		return nil

@@ -100,7 +100,7 @@ func verifyError(p *api.Permissions, all []*manifest, m *manifest, err error) er
 
 // verify reads all data of a repository. If it is intact, the operator has repaired any damage that was found earlier.
 func (r *run) verify(ctx context.Context, repo repository) error {
-	if err := r.check(ctx, repo, 1, 1); err != nil {
+	if err := r.readPart(ctx, repo, 1, 1); err != nil {
 		return err
 	}
 	if repo.holds(r.latestBackup()) {
@@ -112,7 +112,7 @@ func (r *run) verify(ctx context.Context, repo repository) error {
 		}
 	}
 	for _, name := range archivesOf(where(r.backups, repo.holds)) {
-		if err := r.checkLog(ctx, name, 1, 1); err != nil {
+		if err := r.readLogPart(ctx, name, 1, 1); err != nil {
 			return err
 		}
 	}
@@ -122,9 +122,9 @@ func (r *run) verify(ctx context.Context, repo repository) error {
 // readBack reads the next part of the repository that has the latest backup.
 func (r *run) readBack(ctx context.Context) error {
 	part := r.status.PartsRead%readBackParts + 1
-	err := r.check(ctx, r.latestBackup().repository, part, readBackParts)
+	err := r.readPart(ctx, r.latestBackup().repository, part, readBackParts)
 	if err == nil {
-		err = r.checkLog(ctx, r.currentArchive(), part, readBackParts)
+		err = r.readLogPart(ctx, r.currentArchive(), part, readBackParts)
 	}
 	switch {
 	case err == nil:
@@ -135,28 +135,28 @@ func (r *run) readBack(ctx context.Context) error {
 	return err
 }
 
-// check checks a repository, and records damage in the store, where it outlives the cluster's state. It also reads
-// one of some parts of the data, unless there are none.
-func (r *run) check(ctx context.Context, repo repository, part, parts int) error {
-	backups, subset := where(r.backups, repo.holds), ""
-	if parts > 0 {
-		subset = fmt.Sprintf("%d/%d", part, parts)
-	}
-	err := repo.check(ctx, backups, subset)
-	if err == nil && parts > 0 {
+// readPart checks a repository, reads one of some parts of its data, and records any damage.
+func (r *run) readPart(ctx context.Context, repo repository, part, parts int) error {
+	backups := where(r.backups, repo.holds)
+	err := repo.check(ctx, backups, fmt.Sprintf("%d/%d", part, parts))
+	if err == nil {
 		err = checkOwnLogs(ctx, backups, part, parts)
 	}
-	if !isDamage(err) {
-		return err
-	}
-	if repo.holds(r.latestBackup()) {
-		r.step(backupstate.DamageFound{Finding: err.Error(), At: r.now()})
-	}
-	// Another cluster's repository also looks damaged while that cluster prunes it.
-	if len(backups) == 0 || backups[0].fromThisCluster() {
-		_ = repo.put(ctx, repo.record(damageFile), nil) // This fails if the store is full. The row also records damage.
+	if isDamage(err) {
+		r.recordDamage(ctx, repo, err)
 	}
 	return err
+}
+
+// recordDamage also records it in the store, where it outlives the cluster's state.
+func (r *run) recordDamage(ctx context.Context, repo repository, finding error) {
+	if repo.holds(r.latestBackup()) {
+		r.step(backupstate.DamageFound{Finding: finding.Error(), At: r.now()})
+	}
+	// Another cluster's repository also looks damaged while that cluster prunes it.
+	if backups := where(r.backups, repo.holds); len(backups) == 0 || backups[0].fromThisCluster() {
+		_ = repo.put(ctx, repo.record(damageFile), nil) // This fails if the store is full. The row also records damage.
+	}
 }
 
 // read runs work that reads a backup. If that runs into damage, the repository is checked. The error itself proves

@@ -32,7 +32,8 @@ func (r *nodeRecovery) chooseNodes(loads map[string]api.NodeLoad) {
 			continue
 		}
 		g := r.groupOf(step.Volume)
-		if r.blockIfUndecided(g) {
+		if volume := r.blockedVolume(g); volume != "" {
+			g.blockFor(volume)
 			continue
 		}
 		g.RulesOut = func(n *api.Node) api.Reason {
@@ -71,18 +72,24 @@ func (s *Service) newHome(state *fsm.Snapshot, home api.VolumeBinding, m *manife
 	return state.Node(r.plan.Steps[0].To)
 }
 
-// blockIfUndecided blocks a group's restores if one of its volumes needs a decision. They would start nothing, and if
-// the machine returned, the group's data would be on two nodes.
-func (r *nodeRecovery) blockIfUndecided(g *volumeGroup) (held bool) {
-	i := slices.IndexFunc(r.plan.Steps, func(s api.RecoveryStep) bool {
-		return s.Action == api.RecoverBlocked && slices.Contains(g.Volumes, s.Volume)
-	})
-	for _, step := range g.restores {
-		if i >= 0 && step.Move == nil {
-			*step = blocked(*step, "it has a backup, but must stay with volume %s", r.plan.Steps[i].Volume)
+// blockedVolume returns one of a group's volumes that needs a decision, or "".
+func (r *nodeRecovery) blockedVolume(g *volumeGroup) string {
+	for _, step := range r.plan.Steps {
+		if step.Action == api.RecoverBlocked && slices.Contains(g.Volumes, step.Volume) {
+			return step.Volume
 		}
 	}
-	return i >= 0
+	return ""
+}
+
+// blockFor blocks the restores that have yet to begin. They would start nothing without the volume, and if the machine
+// returned, the group's data would be on two nodes.
+func (g *volumeGroup) blockFor(volume string) {
+	for _, step := range g.restores {
+		if step.Move == nil {
+			*step = blocked(*step, "it has a backup, but must stay with volume %s", volume)
+		}
+	}
 }
 
 func (r *nodeRecovery) groupOf(volume string) *volumeGroup {

@@ -72,7 +72,7 @@ func (d *Database) Prepare(ctx context.Context) error {
 	defer sql.close() // An open session would hold up DROP DATABASE and a smart shutdown.
 	unlimited, err := checkSettings(ctx, sql)
 	if err == nil {
-		err = d.checkFiles(ctx, sql)
+		err = d.locateFiles(ctx, sql)
 	}
 	if err == nil && d.replication == nil {
 		d.replication, err = d.config.Instance.connect(ctx, d.about, forLog, "")
@@ -140,7 +140,8 @@ func checkSettings(ctx context.Context, sql *connection) (unlimited bool, _ erro
 	return unlimited, err
 }
 
-func (d *Database) checkFiles(ctx context.Context, sql *connection) error {
+// locateFiles sets Directory and SegmentSize, or refuses a database whose files a backup wouldn't cover.
+func (d *Database) locateFiles(ctx context.Context, sql *connection) error {
 	var directory string
 	var size uint64
 	var usual, tablespaces bool
