@@ -32,7 +32,7 @@ func (s *Service) ApplySeeds(ctx context.Context, r *launch.Request, t *api.Task
 		if s.cfg.Volumes == nil || v == nil {
 			continue
 		}
-		configured := v.Made == nil
+		configured := v.IsConfigured()
 		if configured && !request.Seeded() {
 			continue
 		}

@@ -190,7 +190,7 @@ func driverVolumes(j *api.Job, t *api.Task, n *api.Node) ([]driver.Volume, error
 		if why != "" {
 			return nil, fmt.Errorf("on node %s: %s", n.Name, wording.Reason(why))
 		}
-		configured := n.Volume(v.Source).Made == nil
+		configured := n.Volume(v.Source).IsConfigured()
 		subpath := v.MountedPath()
 		if configured && subpath != "" { // A subpath would bypass the checks of the host's paths.
 			return nil, fmt.Errorf("volume %s comes from the node's configuration, so it can't have a subpath", v.Source)

@@ -72,7 +72,7 @@ func TestLifecycle(t *testing.T) {
 	n.offers("assets read-only")
 	order := model.VolumeChange{Step: model.VolumeMake, Name: "data", By: "ann@host", Request: "r1"}
 	done := n.change(order)
-	if v := done.Volume; done.Kept || v.Made == nil || v.Made.By != "ann@host" ||
+	if v := done.Volume; done.Kept || v.IsConfigured() || v.Made.By != "ann@host" ||
 		v.Path != filepath.Join(n.dir, "volumes", "data") {
 		t.Errorf("made: %+v, %+v", done, v.Made)
 	}

@@ -77,7 +77,7 @@ func (s *Store) checkTrashed(name, id string) error {
 func (s *Store) prepareTrash(name, move string) (api.TrashedCopy, error) {
 	v, now := s.volume(name), time.Now().UTC()
 	t := api.TrashedCopy{ID: newID(), Volume: name, Namespaces: v.Namespaces,
-		Label: v.Label, Host: v.Made == nil, Move: move, At: now, Until: now.Add(api.TrashRetention)}
+		Label: v.Label, Host: v.IsConfigured(), Move: move, At: now, Until: now.Add(api.TrashRetention)}
 	t.Path = s.trashPath(t.ID, trashData)
 	t.History = append([]string{s.record(name).ID}, s.record(name).Replaces...)
 	if len(s.trash()) >= api.MaxNodeVolumes {
