@@ -140,8 +140,11 @@ func TestSwitchNamesThePortThatIsMissing(t *testing.T) {
 	}
 	withDeployer(t, 1, func(o *deployer) {
 		o.says("run "+o.put("compose.yaml", file("", "")), 0)
-		o.says("run "+o.put("compose.yaml", file(spreadKey, "")), 1, "give search expose: [7700]")
-		o.says("run "+o.put("compose.yaml", file(spreadKey, "7700")), 0)
+		o.says("run "+o.put("compose.yaml", file(spreadKey, "")), 0, "Warning: ", "give search expose: [7700]")
+		o.says("run "+o.put("compose.yaml", file("", "")), 0)
+		if said := o.says("run "+o.put("compose.yaml", file(spreadKey, "7700")), 0); strings.Contains(said, "expose") {
+			o.fail("the warning has stayed:\n%s", said)
+		}
 	})
 }
 

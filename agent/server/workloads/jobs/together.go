@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"slices"
 
-	"cube/agent/server/core/view"
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
 )
 
-// checkTogether refuses the jobs that would break because they begin or cease to run together.
+// checkTogether refuses a job that begins to run together while its data is on several nodes. It warns about what may
+// break in a job that ceases to.
 func (s *Service) checkTogether(_ context.Context, a *admission) error {
 	snapshot := s.replica.Snapshot()
 	for _, j := range a.jobs {
@@ -26,9 +26,6 @@ func (s *Service) checkTogether(_ context.Context, a *admission) error {
 			continue
 		}
 		if switches {
-			if err := checkPortsDeclared(j); err != nil {
-				return err
-			}
 			a.warnings = append(a.warnings, pinnedReplicaWarnings(current, j)...)
 		}
 		if switches || (current == nil && j.AutoVolumes) {
@@ -57,19 +54,6 @@ func checkDataOnOneNode(snapshot *fsm.Snapshot, j *api.Job) error {
 	return nil
 }
 
-// checkPortsDeclared refuses a running job whose tasks would lose each other. While they ran together, they needed no
-// ports. An address in a variable is only a hint, but the alternative is an outage, and declaring a port does no harm.
-func checkPortsDeclared(j *api.Job) error {
-	missing := mentionsWithoutPort(j)
-	if len(missing) == 0 {
-		return nil
-	}
-	m := missing[0]
-	return view.ErrorInFile(api.CodeInvalid, j, &api.FieldError{Path: []string{fmt.Sprintf("task %q", m.Callee.Name)},
-		Err: fmt.Errorf("%s of %s needs a port of %s that neither the file nor the image declares, and across machines only declared ports work: %s",
-			m.Variable, m.Caller.Name, m.Callee.Name, wording.DeclarePort(j, m.Callee, m.Port))})
-}
-
 // mentionsWithoutPort returns the variables that lead to a port that isn't declared. It leaves out the Port of a secret
 // value.
 func mentionsWithoutPort(j *api.Job) (missing []api.HostMention) {
@@ -91,7 +75,7 @@ func mentionsWithoutPort(j *api.Job) (missing []api.HostMention) {
 
 func keepsRunning(j *api.Job, t *api.Task) bool { return t.Count > 0 && !j.MustComplete(t) }
 
-// undeclaredPortWarnings names the tasks that others may call, but can't reach.
+// undeclaredPortWarnings names the tasks that others may call, but can't reach. It is a guess, so it refuses nothing.
 func undeclaredPortWarnings(j *api.Job) (found []api.Problem) {
 	ports := map[*api.Task]int{}
 	for _, m := range mentionsWithoutPort(j) {
