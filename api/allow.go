@@ -63,7 +63,7 @@ func AllowEntry(owner, caller string) string {
 // project doesn't count, because it is a default and not the user's choice. j may be nil.
 func (j *Job) RestrictsCallers(t *Task) bool {
 	return slices.ContainsFunc(t.Ports, func(p Port) bool {
-		implied := j != nil && j.AutoVolumes && len(p.Allow) == 0
+		implied := j != nil && j.IsCompose() && len(p.Allow) == 0
 		return p.Allow != nil && !implied && !slices.Contains(p.Allow, "*")
 	})
 }

@@ -115,7 +115,7 @@ func (t *Task) KeepsData() bool {
 // NeedsLocalImage reports whether the task has an image that was built or loaded on one node, and that others may lack.
 // For a project that spreads, Cube has checked that they have it.
 func (j *Job) NeedsLocalImage(t *Task) bool {
-	if j.AutoVolumes && !j.Together {
+	if j.IsCompose() && !j.Together {
 		return false
 	}
 	return slices.ContainsFunc(t.ImageNames(), func(image *string) bool {

@@ -60,7 +60,7 @@ type Job struct {
 
 	Together bool `json:",omitempty"` // all instances run on one node, and share networks
 	// AutoVolumes gives each VOLUME that a task doesn't declare a volume with PerInstance, as Compose does. Without
-	// Together, each port that an image EXPOSEs is also opened to the job's own tasks.
+	// Together, each port that an image EXPOSEs is also opened to the job's own tasks. It marks a Compose project.
 	AutoVolumes bool `json:",omitempty"`
 
 	Version           uint64      // Version is incremented on every change. Purging the job does not reset it.
@@ -134,6 +134,13 @@ func (j *Job) Task(name string) *Task {
 	}
 	return nil
 }
+
+// IsCompose reports whether the job is a Compose project, and so has Compose's rules for ports, local images, shared
+// volumes and consoles. A project stays one when its Compose file is converted, so advice must suit both kinds of file.
+//
+// The key auto_volumes is documented to select all of these rules, so one stored field serves both. Code that is about
+// the volumes reads AutoVolumes, and all other code asks here.
+func (j *Job) IsCompose() bool { return j.AutoVolumes }
 
 // Slots returns the maximum number of instances of t: its CountOf, or MaxTaskInstances if the job runs on every node.
 func (j *Job) Slots(t *Task) int {

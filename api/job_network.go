@@ -171,7 +171,7 @@ func (j *Job) validateTaskTogether(t *Task, seen *networkClaims) error {
 	if err := j.validateNetworkOwner(t); err != nil {
 		return err
 	}
-	if j.Together || j.AutoVolumes {
+	if j.Together || j.IsCompose() {
 		if err := t.validateSharedFiles(); err != nil {
 			return err
 		}

@@ -114,7 +114,7 @@ func (j *Job) ConsoleJob(t *Task, r *ConsoleRequest) *Job {
 			c.Ports[i].Address = p.Address
 		}
 	}
-	if j.AutoVolumes && !r.Release { // See ExecRequest.AsArgs.
+	if j.IsCompose() && !r.Release { // See ExecRequest.AsArgs.
 		c.Command, c.Args = t.Command, t.Args
 		c.SensitiveValues = c.SensitiveValues.withPrefixed(t.SensitiveValues, "command")
 		c.SensitiveValues = c.SensitiveValues.withPrefixed(t.SensitiveValues, "args[")

@@ -28,7 +28,7 @@ func (p Port) OpenToOthers() bool { return p.Published() && !isLoopback(p.Addres
 
 // IsLocalOnly reports whether only programs on the port's own node can reach it, and the rest of the cluster can't.
 // That is what a loopback address means in a Compose project. j may be nil.
-func (j *Job) IsLocalOnly(p Port) bool { return j != nil && j.AutoVolumes && isLoopback(p.Address) }
+func (j *Job) IsLocalOnly(p Port) bool { return j != nil && j.IsCompose() && isLoopback(p.Address) }
 
 func (j *Job) validateLocalPorts(t *Task) error {
 	for _, r := range t.Routes {

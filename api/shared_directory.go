@@ -98,7 +98,7 @@ func (j *Job) validateWriters() error {
 
 func (j *Job) validateWriterPerTask(t *Task) error {
 	perTask := func(r VolumeRequest) bool { return r.Access == AccessWriterPerTask }
-	if !j.Together && !j.AutoVolumes && slices.ContainsFunc(t.Volumes, perTask) {
+	if !j.Together && !j.IsCompose() && slices.ContainsFunc(t.Volumes, perTask) {
 		return errorAt("", "access = %q needs a job with together = true", AccessWriterPerTask)
 	}
 	return nil

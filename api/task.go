@@ -43,7 +43,7 @@ type Task struct {
 	// ImageVolumes has the VOLUMEs of the image, sorted. The servers set it at submission, if they can read the image.
 	ImageVolumes []string `json:",omitempty"`
 	// ImagePorts has the ports that the image EXPOSEs, such as "5432/tcp". The servers set it like ImageVolumes, but
-	// only with Job.AutoVolumes.
+	// only in a Compose project.
 	ImagePorts []string `json:",omitempty"`
 
 	// Pull says whether a submission follows a tag that has moved: PullAlways, PullMissing, PullNever, or "" to

@@ -187,7 +187,7 @@ func freshTarget(ctx context.Context, s *cli.Session, cluster api.Cluster, name 
 		o.asArgs = true
 		return openConsole(ctx, s, cluster, name, o)
 	}
-	o.asArgs = status.Job.AutoVolumes && o.entrypoint == ""
+	o.asArgs = status.Job.IsCompose() && o.entrypoint == ""
 	if len(command) == 0 && !o.asArgs {
 		return nil, errNoCommand
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // With defaults = "compose", a job's keys default to what Compose does. So the task file for a project only has what
-// the project says. The servers store no trace of this, except for api.Job.AutoVolumes.
+// the project says. The servers only store that it is a project; see api.Job.IsCompose.
 
 // Compose reserves nothing by default. These amounts let a project of 50 services fit on the smallest machine.
 const (

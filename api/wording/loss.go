@@ -190,7 +190,7 @@ func SecretUnderData(job, task, secret string) api.Problem {
 // VariableNotSecret warns that setting a secret hasn't changed the variable of the same name.
 func VariableNotSecret(j *api.Job, name string) api.Problem {
 	hint := fmt.Sprintf("Change its .env file, or write %s = secret(%[1]q) in its env. Then run the job.", name)
-	if strings.HasSuffix(j.File, ".yaml") || strings.HasSuffix(j.File, ".yml") {
+	if j.IsCompose() {
 		hint = "A Compose project takes variables from its .env file, which Cube encrypts too. Set it there, and run the job."
 	}
 	return JobWarning(j.Name, fmt.Sprintf("job %q has a variable %s, but doesn't use this secret", j.Name, name), hint)

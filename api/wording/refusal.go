@@ -2,8 +2,6 @@ package wording
 
 import (
 	"fmt"
-	"path"
-	"slices"
 	"strconv"
 
 	"cube/api"
@@ -75,7 +73,7 @@ func (r *Refusal) Fix() string {
 	case r.Kind == api.RefusedPort && r.Hidden:
 		return fmt.Sprintf("ask its owners to add %q to the port's allow list",
 			api.NamespaceOf(r.Caller.Job)+":"+api.ShortName(r.Caller.Job))
-	case r.Task != nil && r.Job.AutoVolumes && (r.Kind == api.RefusedPort || !r.declaredAllows()):
+	case r.Task != nil && r.Job.IsCompose() && (r.Kind == api.RefusedPort || !r.declaredAllows()):
 		return r.composeFix()
 	case r.Kind == api.RefusedPort && r.Declared == nil:
 		return r.undeclaredFix()
@@ -102,7 +100,7 @@ func (r *Refusal) nameFix() string {
 	switch {
 	case r.Task == nil:
 		return "no service has this name. 'cube service' lists them"
-	case len(r.Task.Ports) == 0 && r.Job.AutoVolumes:
+	case len(r.Task.Ports) == 0 && r.Job.IsCompose():
 		return r.composeFix()
 	case len(r.Task.Ports) == 0:
 		return "add a port block to " + r.task() + ", because only tasks with ports have names"
@@ -129,23 +127,19 @@ func (r *Refusal) openFix() string {
 	if r.Caller.Job != "" {
 		entry = api.AllowEntry(r.Job.Name, r.Caller.Job)
 	}
-	if !isComposeFile(r.Job) {
+	if !r.Job.IsCompose() {
 		return fmt.Sprintf("give %s a port block that isn't bound to 127.0.0.1, with allow = [%q]", r.task(), entry)
 	}
-	return fmt.Sprintf("give service %s of job %q the port under expose, and x-cube: {allow: [%q]}", r.Task.Name, r.Job.Name, entry)
+	return fmt.Sprintf("give service %s of job %q the port under expose, and x-cube: {allow: [%q]} (in a task file, a port block without an address, with allow = [%[3]q])", r.Task.Name, r.Job.Name, entry)
 }
 
-func isComposeFile(j *api.Job) bool {
-	return j.Source != nil && slices.Contains([]string{".yml", ".yaml"}, path.Ext(j.Source.FileName))
-}
-
-// DeclarePort says how to declare a port of a task, in the syntax of the job's file. number is 0 if it isn't known.
+// DeclarePort says how to declare a port of a task. number is 0 if it isn't known.
 func DeclarePort(j *api.Job, t *api.Task, number int) string {
 	switch {
-	case isComposeFile(j) && number == 0:
-		return fmt.Sprintf("list the port of %s under expose", t.Name)
-	case isComposeFile(j):
-		return fmt.Sprintf("give %s expose: [%d]", t.Name, number)
+	case j.IsCompose() && number == 0:
+		return fmt.Sprintf("list the port of %s under expose (in a task file, give it a port block)", t.Name)
+	case j.IsCompose():
+		return fmt.Sprintf(`give %s expose: [%d] (in a task file, port "p%[2]d" { to = %[2]d })`, t.Name, number)
 	case number == 0:
 		return fmt.Sprintf("give task %q a port block", t.Name)
 	}
@@ -156,7 +150,7 @@ func DeclarePort(j *api.Job, t *api.Task, number int) string {
 func ClosedTaskWarning(caller api.SlotName, j *api.Job, t *api.Task) api.Problem {
 	r := &Refusal{Caller: caller, Job: j, Task: t}
 	summary := fmt.Sprintf("job %q has the address of %s, which would refuse it", caller.Job, r.task())
-	if j.AutoVolumes || len(t.Ports) == 0 {
+	if j.IsCompose() || len(t.Ports) == 0 {
 		return JobWarning(caller.Job, summary, "To let it in, "+r.openFix()+".")
 	}
 	return JobWarning(caller.Job, summary,

@@ -19,7 +19,7 @@ func AddInternalAddresses(b *cli.Block, status *api.JobStatus) {
 		host := api.ServiceHost(status.Job.Namespace(), strings.TrimSuffix(v.Name, "."+api.Zone))
 		for i, p := range v.Ports {
 			allowsNobody := p.Allow != nil && len(p.Allow) == 0
-			closed := status.Job.AutoVolumes && allowsNobody
+			closed := status.Job.IsCompose() && allowsNobody
 			if p.At == 0 || closed {
 				continue
 			}

@@ -173,7 +173,7 @@ func IsCalled(j *api.Job, t *api.Task) bool {
 	switch {
 	case j.MustComplete(t):
 		return false
-	case !j.Together && !j.AutoVolumes:
+	case !j.Together && !j.IsCompose():
 		return len(t.Ports) > 0
 	case slices.Contains(j.Callees, t.Name), len(t.Routes) > 0:
 		return true

@@ -37,7 +37,7 @@ type localPins struct {
 
 // followsNode reports whether a submission takes an image that was built or loaded on the node, as Compose does.
 func (u *tagUse) followsNode() bool {
-	return u.job.AutoVolumes || u.task.Pull == api.PullNever
+	return u.job.IsCompose() || u.task.Pull == api.PullNever
 }
 
 func (u *tagUse) wantsPull(pull api.PullPolicy) bool {
@@ -152,7 +152,7 @@ func (s *Service) lookUpLocal(ctx context.Context, u *tagUse, pull api.PullPolic
 }
 
 // spreads reports whether the task is a Compose service that may run on any node.
-func (u *tagUse) spreads() bool { return u.job.AutoVolumes && !u.job.Together }
+func (u *tagUse) spreads() bool { return u.job.IsCompose() && !u.job.Together }
 
 // nodeWithout returns the name of a node that has another image under the tag, or none. It returns "" if all that
 // answer have the pinned one.

@@ -70,7 +70,7 @@ func (s *Service) readVolumes(ctx context.Context, jobs []*api.Job, built []api.
 		default:
 			r.task.ImageVolumes = facts[i].Volumes
 			r.task.ImagePorts = nil
-			if r.job.AutoVolumes {
+			if r.job.IsCompose() {
 				r.task.ImagePorts = facts[i].Ports
 			}
 			databases[r.task] = facts[i].Database

@@ -84,7 +84,7 @@ func (s *Service) consentRequests(jobs []*api.Job) (requests []consentRequest) {
 			continue
 		}
 		// People write their own task files, but they download Compose projects.
-		if added := addedHostAccess(snapshot.Job(j.Name), j); j.AutoVolumes && len(added) > 0 {
+		if added := addedHostAccess(snapshot.Job(j.Name), j); j.IsCompose() && len(added) > 0 {
 			requests = append(requests, consentRequest{job: j.Name, name: j.Name,
 				text: fmt.Sprintf("project %q wants new host access: %s", j.Name, strings.Join(added, ", "))})
 		}

@@ -134,7 +134,7 @@ func (v namer) readsFirst(reader *api.Task, volume string) bool {
 // needsNoWriter reports whether the volume is the job's own even if no task writes to it. Otherwise, a reader waits for
 // a volume that somebody else provides.
 func (v namer) needsNoWriter(source string) bool {
-	return v.job.Together || v.job.AutoVolumes || v.job.SeedOf(source).Source != ""
+	return v.job.Together || v.job.IsCompose() || v.job.SeedOf(source).Source != ""
 }
 
 // checkSingleWriters refuses tasks that name the same created volume without agreeing to share it. Whether they got one

@@ -66,7 +66,7 @@ func allClaims(j *api.Job) claims {
 		if t.ContainerName() != "" && j.CheckContainerName(t) == nil {
 			c.names = append(c.names, nameClaim(t))
 		}
-		if !j.AutoVolumes || !j.Together { // A task file may wait for a port, or for a node that has yet to join.
+		if !j.IsCompose() || !j.Together { // A task file may wait for a port, or for a node that has yet to join.
 			continue
 		}
 		for _, p := range t.Ports {

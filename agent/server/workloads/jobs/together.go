@@ -28,7 +28,7 @@ func (s *Service) checkTogether(_ context.Context, a *admission) error {
 		if switches {
 			a.warnings = append(a.warnings, pinnedReplicaWarnings(current, j)...)
 		}
-		if switches || (current == nil && j.AutoVolumes) {
+		if switches || (current == nil && j.IsCompose()) {
 			a.warnings = append(a.warnings, undeclaredPortWarnings(j)...)
 		}
 	}
