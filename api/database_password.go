@@ -28,9 +28,10 @@ type password struct {
 	secrets  []string
 }
 
-// passwords returns the passwords of the main container, if the task has data.
+// passwords returns the passwords of the main container, if the task has data and may be a database. The variable alone
+// is sign enough here, even in what looks like an app: a wrong guess only asks for consent.
 func (t *Task) passwords() (found []password) {
-	if t == nil || !t.KeepsData() {
+	if t == nil || !t.KeepsData() || !t.isDatabase(true) {
 		return nil
 	}
 	for _, name := range passwordVariables() {

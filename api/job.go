@@ -107,7 +107,7 @@ type Job struct {
 	// DataPasswords lists the secrets that were the passwords of the job's databases when it was submitted. No revert
 	// takes their values back.
 	DataPasswords []string `json:",omitempty"`
-	// Databases lists the tasks that were known to be databases when the job was submitted. See Downgrades.
+	// Databases lists the tasks that were taken for databases when the job was submitted. See MarkDatabases.
 	Databases []string `json:",omitempty"`
 	// Callees lists the tasks that other tasks seem to call while they serve a visitor; see FindCallees.
 	Callees []string `json:",omitempty"`

@@ -50,6 +50,10 @@ type Task struct {
 	// follow it unless the task has data.
 	Pull string `json:",omitempty"`
 
+	// Database says whether the task is a database, which Cube protects from downgrades, changed passwords and public
+	// ports. If it is not set, Cube guesses.
+	Database *bool `json:",omitempty"`
+
 	// Parallel is the number of a batch task's instances that may go at once, or 0 for no limit.
 	Parallel int `json:",omitempty"`
 

@@ -233,6 +233,7 @@ func (t *Task) instance() *Task {
 	c.Count = 0
 	c.Parallel = 0
 	c.Pull = ""
+	c.Database = nil
 	c.ImageVolumes = nil
 	c.ImagePorts = nil
 	c.Aliases = nil

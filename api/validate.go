@@ -175,6 +175,7 @@ func (t *Task) validate() error {
 		t.validateProgram, t.validateEnvironment, t.validatePorts, t.validateChecks, t.validateVolumes,
 		t.validateEphemeralDisks, t.validateTemplates, t.validateParts, t.validateShutdown, t.validatePlacement,
 		t.validateRoutes, t.validateExposes, t.validateArtifacts, t.validateSandbox, t.validateAPI,
+		t.validateDatabase,
 	} {
 		if err := check(); err != nil {
 			return err

@@ -1,6 +1,9 @@
 package fsm
 
-import "cube/internal/lib/stored"
+import (
+	"cube/api"
+	"cube/internal/lib/stored"
+)
 
 // migrations lists how the JSON in log entries and snapshots has changed with each FSM version. Old data is converted
 // when it is read. Until a cluster has switched, its servers also write the old form, and refuse what that can't hold.
@@ -8,5 +11,6 @@ import "cube/internal/lib/stored"
 // A new table or command needs no line here: see layout.
 var migrations = stored.Format{
 	{ // FSM version 2
+		stored.Added[api.Task]("Database"),
 	},
 }

@@ -29,6 +29,10 @@ func (p *parser) readTask(b *body, j *api.Job, name string, composeDefaults bool
 	b.textWith("user", &t.User, runtimeNames)
 	b.textWith("work_dir", &t.WorkDir, runtimeNames)
 	b.boolean("metadata", &t.Metadata)
+	if b.attr("database") != nil {
+		t.Database = new(bool)
+		b.boolean("database", t.Database)
+	}
 	drain := api.DefaultDrain
 	b.duration("drain", &drain)
 	t.Drain = &drain

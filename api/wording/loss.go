@@ -76,7 +76,7 @@ func volumeLoss(l *api.Loss) string {
 		return fmt.Sprintf("copy %.8s of %s is in the trash, and would be lost with its node. If you may still need it, keep the node until the copy expires: see 'cube volume status %s'", l.Trashed, volume, d.Volume)
 	case api.LossPassword:
 		source := cmp.Or(l.Variable, fmt.Sprintf("secret %q", l.Secret))
-		return fmt.Sprintf("%s has data, and uses %s as a password. A database keeps its password in its data, so the new value would lock out its clients. Change it in the database first, for PostgreSQL with ALTER USER", d.Instance, source)
+		return fmt.Sprintf("%s has data, and uses %s as a password. A database keeps its password in its data, so the new value would lock out its clients. Change it in the database first, for PostgreSQL with ALTER USER. %s", d.Instance, source, NoDatabaseAdvice)
 	}
 	return newImageVolume(l, volume)
 }
@@ -168,7 +168,7 @@ func MovedPasswords(current, next *api.Job) (warnings []api.Problem) {
 			sameData := slices.ContainsFunc(was.WrittenSources(),
 				func(source string) bool { return slices.Contains(is.WrittenSources(), source) })
 			renamed := next.Task(was.Name) == nil && sameData
-			follows := (is.Name == was.Name || renamed) && slices.Contains(current.Databases, was.Name)
+			follows := (is.Name == was.Name || renamed) && current.IsDatabase(was.Name)
 			if variable := was.MovedPassword(is); follows && variable != "" {
 				warnings = append(warnings, JobWarning(next.Name,
 					fmt.Sprintf("task %q gets %s in another way, so Cube can't tell whether it changes", is.Name, variable),
@@ -178,6 +178,9 @@ func MovedPasswords(current, next *api.Job) (warnings []api.Problem) {
 	}
 	return warnings
 }
+
+// NoDatabaseAdvice ends a refusal that takes a task for a database.
+const NoDatabaseAdvice = "If the task isn't a database, give it database = false (in a Compose file, x-cube: {database: false})"
 
 const setPasswordAdvice = "set the new password in the database, for PostgreSQL with ALTER USER."
 

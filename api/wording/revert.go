@@ -35,9 +35,12 @@ func RevertWarnings(current, target *api.Job) (found []api.Problem) {
 		if !t.KeepsData() || needsConsent {
 			continue
 		}
+		hint := "Its volumes keep what the newer code has written."
+		if now.Database == nil && !current.IsDatabase(t.Name) {
+			hint += " If it is a database, give it database = true (in a Compose file, x-cube: {database: true})."
+		}
 		found = append(found, JobWarning(current.Name,
-			fmt.Sprintf("task %q has data, and goes back to image %s", t.Name, api.ShortImage(t.Image)),
-			"Its volumes keep what the newer code has written."))
+			fmt.Sprintf("task %q has data, and goes back to image %s", t.Name, api.ShortImage(t.Image)), hint))
 	}
 	return found
 }
@@ -47,6 +50,6 @@ func downgrade(l *api.Loss) string {
 	if !l.CanStay {
 		advice = "To go back with the rest only, run the earlier file with the current image"
 	}
-	return fmt.Sprintf("the database %s has worked on its data with image %s, and would get %s, which may refuse that data or start on other files. %s",
-		l.Data.Instance, api.ShortImage(l.Image), api.ShortImage(l.EarlierImage), advice)
+	return fmt.Sprintf("the database %s has worked on its data with image %s, and would get %s, which may refuse that data or start on other files. %s. %s, run the file, and revert to the version by its number",
+		l.Data.Instance, api.ShortImage(l.Image), api.ShortImage(l.EarlierImage), advice, NoDatabaseAdvice)
 }

@@ -15,7 +15,7 @@ func BuiltFrom(j *api.Job, task string) string {
 	if c == nil || !slices.ContainsFunc(j.Source.Builds, func(b api.Build) bool { return b.Task == task }) {
 		return ""
 	}
-	if j.Source.HCL == "" && slices.Contains(j.Databases, task) {
+	if j.Source.HCL == "" && j.IsDatabase(task) {
 		return "" // A revert has mixed two versions, and the database has kept its image from another commit.
 	}
 	if c.Dirty {

@@ -21,7 +21,7 @@ func (c *Command) declareConsent(f *flag.FlagSet, consent *api.Consent) {
 
 // AcceptPublicVar declares -accept-public.
 func AcceptPublicVar(f *flag.FlagSet, ports *[]string) {
-	f.Func("accept-public", "Well-known database `port`, such as 5432, that this command may open to other machines. Only needed for the run that opens it. Can be repeated.", AppendNames(ports))
+	f.Func("accept-public", "Database `port`, such as 5432, that this command may open to other machines. Only needed for the run that opens it. Can be repeated.", AppendNames(ports))
 }
 
 // AppendNames returns a flag function that adds comma-separated names, as a refusal prints them, to list.

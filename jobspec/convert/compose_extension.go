@@ -42,7 +42,7 @@ func (s *service) writeExtension() {
 	extension, found := s.spec.Extensions[extensionKey]
 	settings, isMap := extension.(map[string]any)
 	if found && !isMap {
-		s.refuse(s.key+"."+extensionKey, "must be a map with routes, backups, allow, scratch or multi_writer")
+		s.refuse(s.key+"."+extensionKey, "must be a map with routes, backups, allow, database, scratch or multi_writer")
 	}
 	for _, name := range sortedKeys(settings) {
 		key := s.key + "." + extensionKey + "." + name
@@ -63,6 +63,12 @@ func (s *service) writeExtension() {
 			if !isList {
 				s.refuse(key, "must list the jobs that may connect, as in [blog]")
 			}
+		case "database":
+			isDatabase, isBool := settings[name].(bool)
+			if !isBool {
+				s.refuse(key, "must be true or false")
+			}
+			s.task.attr("database", fmt.Sprint(isDatabase), 0).named(key)
 		case "scratch":
 			for _, p := range s.readPaths(settings[name], key) {
 				s.task.block("ephemeral_disk", "", 0).named(key).attr("destination", quote(p), 0)
@@ -72,7 +78,7 @@ func (s *service) writeExtension() {
 		case "spread":
 			s.refuse(key, "it is for the whole project: put x-cube: {spread: true} at the top of the file")
 		default:
-			s.refuse(key, "unknown key: use routes, backups, allow, scratch or multi_writer")
+			s.refuse(key, "unknown key: use routes, backups, allow, database, scratch or multi_writer")
 		}
 	}
 }

@@ -278,7 +278,7 @@ func keyOrder() []string {
 		type description default defaults together datacenters priority
 		crons time_zone prohibit_overlap payload meta_required meta_optional file
 		driver image pull count command context dockerfile target platform args aliases user work_dir env_file sensitive
-		max_run_duration shutdown_delay kill_signal kill_timeout
+		database max_run_duration shutdown_delay kill_signal kill_timeout
 		host static to public port
 		route path method headers body attempts interval timeout start_period success_before_passing
 		failures_before_critical restart_after unlimited delay delay_function max_delay mode

@@ -12,6 +12,7 @@ task "web" {
   args     = ["-listen", ":8080", "-lines", 3]
   user     = "nobody:nogroup"
   work_dir = "/srv"
+  database = false
 
   env = {
     PLAIN  = "text"

@@ -160,7 +160,7 @@ func (u *rollingUpdate) runsPort(job *api.Job, t *api.Task, label string) bool {
 // handsOver reports whether callers can move from one instance of a task to another without noticing. A database's
 // instances differ, and on a job's own networks, a name also leads to containers that are not ready.
 func handsOver(old, next *api.Job, t *api.Task) bool {
-	if slices.Contains(old.Databases, t.Name) || t.HasStandbys() {
+	if old.IsDatabase(t.Name) || t.HasStandbys() {
 		return false
 	}
 	onOwnNetworks := old.Together || next.Together

@@ -115,7 +115,7 @@ func (r imageReader) changed() bool { return r.image != r.before.Image }
 // that the job doesn't lose a volume.
 func (r imageReader) assumedFacts() *api.ImageFacts {
 	current := cmp.Or(r.snapshot.Job(r.job.Name), &api.Job{})
-	facts := &api.ImageFacts{Database: slices.Contains(current.Databases, r.task.Name)}
+	facts := &api.ImageFacts{Database: current.IsDatabase(r.task.Name)}
 	if !r.changed() || r.job.AutoVolumes {
 		facts.Volumes = r.before.ImageVolumes
 		facts.Ports = r.before.ImagePorts

@@ -50,7 +50,7 @@ func mayMigrate(j *api.Job, t *api.Task, owner *api.Job, volume string) bool {
 	}
 	admits := func(p api.Port) bool { return p.Allow.Allows(owner.Name, api.SlotName{Job: j.Name, Task: t.Name}) }
 	return slices.ContainsFunc(owner.Tasks, func(db *api.Task) bool {
-		serves := slices.Contains(owner.Databases, db.Name) || slices.Contains(owner.Callees, db.Name)
+		serves := owner.IsDatabase(db.Name) || slices.Contains(owner.Callees, db.Name)
 		reachable := owner == j || slices.ContainsFunc(db.Ports, admits)
 		return db != t && db.Writes(volume) && serves && reachable
 	})

@@ -72,6 +72,7 @@ var taskFields = []struct{ field, sample, instance, oneOff, preview string }{
 	{"ImagePorts", `["80/tcp"]`, inPlace, dropped, kept},
 	{"Aliases", `["cache"]`, inPlace, dropped, kept},
 	{"Pull", `"always"`, inPlace, dropped, kept},
+	{"Database", `true`, inPlace, dropped, kept},
 	{"Parallel", `2`, inPlace, dropped, kept},
 	{"API", `{"Role": "ci"}`, replaces, dropped, kept},
 	{"ShutdownDelay", `7`, inPlace, dropped, kept},
