@@ -40,10 +40,19 @@ const (
 // for as long as it is a copy. Meanwhile, the machine has no tunnel, no gossip, no Raft and no new instances.
 type CopyCheck struct {
 	written config.Config
-	cfg     config.Config // complete; see load
+	cfg     config.Config // complete; see reload
 	logger  hclog.Logger
 	roles   []checkedRole
 }
+
+// copyState is how far a CopyCheck has got.
+type copyState int
+
+const (
+	stateUnconfirmed copyState = iota // the address is new, and the servers must say whether the machine has moved
+	stateCopy                         // the machine is a copy, and a person must decide what becomes of it
+	stateCleared                      // the agent may start
+)
 
 // checkedRole is a server or a client that is a member of a cluster.
 type checkedRole struct {
@@ -59,19 +68,20 @@ func NewCopyCheck(cfg config.Config, w io.Writer) *CopyCheck {
 	if cfg.Dev || cfg.Complete() != nil || prepareDataDir(&cfg) != nil {
 		return nil // New reports the error.
 	}
-	if !c.load() {
+	c.reload()
+	if c.atOwnAddress() {
 		return nil
 	}
 	c.logger = newLogger(c.cfg, w)
 	return c
 }
 
-// load detects the address and reads the files, and reports whether the machine is held back. It leaves errors to New.
-func (c *CopyCheck) load() (held bool) {
+// reload detects the address and reads the files. It leaves errors to New.
+func (c *CopyCheck) reload() {
 	c.cfg = c.written
 	c.roles = nil
 	if c.cfg.Complete() != nil {
-		return false
+		return
 	}
 	if c.cfg.Server.Enabled {
 		c.loadRole(api.RoleServer)
@@ -79,7 +89,20 @@ func (c *CopyCheck) load() (held bool) {
 	if c.cfg.Client.Enabled && !c.cfg.Client.NewIdentity {
 		c.loadRole(api.RoleClient)
 	}
-	return slices.ContainsFunc(c.roles, func(r checkedRole) bool { return r.Original() != nil || r.Former().IsValid() })
+}
+
+// atOwnAddress reports whether the machine is where it last ran, and is not known to be a copy.
+func (c *CopyCheck) atOwnAddress() bool {
+	moved := slices.ContainsFunc(c.roles, func(r checkedRole) bool { return r.Former().IsValid() })
+	return !moved && c.original() == nil
+}
+
+// recordedState returns the state of a machine that can't start yet, as its files have it.
+func (c *CopyCheck) recordedState() copyState {
+	if c.original() != nil {
+		return stateCopy
+	}
+	return stateUnconfirmed
 }
 
 func (c *CopyCheck) loadRole(role api.Role) {
@@ -123,23 +146,26 @@ func (c *CopyCheck) Run(ctx context.Context) error {
 		}
 		defer lock.Close()
 	}
-	for {
-		if c.original() == nil {
-			if err := c.investigate(ctx, needsAnswer); err != nil || c.original() == nil {
-				return err
-			}
-		}
-		if c.cfg.Client.NewIdentity {
-			return c.setServerAside()
-		}
-		if err := c.awaitDecision(ctx); !errors.Is(err, errOriginalAddress) {
+	for state := c.recordedState(); state != stateCleared; {
+		next, err := c.step(ctx, state, needsAnswer)
+		if err != nil {
 			return err
 		}
+		state = next
 	}
+	return nil
 }
 
-// errOriginalAddress means that the machine has got the address of its supposed original.
-var errOriginalAddress = errors.New("the machine has the recorded address now")
+// step does the work of one state, and returns the next. That means nothing if there is an error.
+func (c *CopyCheck) step(ctx context.Context, state copyState, needsAnswer bool) (copyState, error) {
+	switch {
+	case state == stateUnconfirmed:
+		return c.investigate(ctx, needsAnswer)
+	case c.cfg.Client.NewIdentity: // The person has decided already.
+		return stateCleared, c.setServerAside()
+	}
+	return c.awaitDecision(ctx)
+}
 
 // needsAnswer reports whether the machine must wait for a server's answer. It need not if it may be its cluster's only
 // server. It then still asks.
@@ -152,7 +178,7 @@ func (c *CopyCheck) needsAnswer() bool {
 }
 
 // investigate asks the servers until they have let the machine move, or have found it to be a copy.
-func (c *CopyCheck) investigate(ctx context.Context, needsAnswer bool) error {
+func (c *CopyCheck) investigate(ctx context.Context, needsAnswer bool) (copyState, error) {
 	c.logger.Info("the machine has another address than before; asking the servers whether it is a copy",
 		"address", c.cfg.MachineAddress())
 	c.notifySystemd("Waiting for a server to confirm the new address. See the agent's log")
@@ -160,7 +186,7 @@ func (c *CopyCheck) investigate(ctx context.Context, needsAnswer bool) error {
 	if server := c.server(); server != nil && needsAnswer {
 		stop, err := q.answerOthers(ctx, c.cfg, server.credentials)
 		if err != nil {
-			return err
+			return stateUnconfirmed, err
 		}
 		defer stop()
 	}
@@ -172,23 +198,24 @@ func (c *CopyCheck) investigate(ctx context.Context, needsAnswer bool) error {
 		found := q.queryServers(ctx, c.cfg, c.roles, false)
 		switch {
 		case ctx.Err() != nil:
-			return ctx.Err()
+			return stateUnconfirmed, ctx.Err()
 		case slices.ContainsFunc(c.roles, checkedRole.TakeOverRequested):
-			return c.eachRole((*generation.Counter).TakeOver)
+			return stateCleared, c.eachRole((*generation.Counter).TakeOver)
 		case found[generation.Copy]:
-			return c.eachRole((*generation.Counter).Save)
+			return stateCopy, c.eachRole((*generation.Counter).Save)
 		case !found[generation.Undecided] && c.confirmed(found, needsAnswer):
 			if err := c.eachRole((*generation.Counter).Move); err != nil {
 				c.logger.Warn("failed to save the machine's new address", "error", err)
 			}
-			return nil
+			return stateCleared, nil
 		case !found[generation.Undecided] && !warned:
 			warned = true
 			c.logger.Warn(wording.UnconfirmedMachine(c.onOtherHardware(), c.takeOverFlags()))
 		}
 		signal.Pause(ctx, checkInterval)
-		if !c.load() { // The earlier address has come up late.
-			return nil
+		c.reload()
+		if c.atOwnAddress() { // The earlier address has come up late.
+			return stateCleared, nil
 		}
 	}
 }
@@ -231,7 +258,7 @@ func (c *CopyCheck) setServerAside() error {
 }
 
 // awaitDecision keeps a copy silent, apart from telling the servers that it exists.
-func (c *CopyCheck) awaitDecision(ctx context.Context) error {
+func (c *CopyCheck) awaitDecision(ctx context.Context) (copyState, error) {
 	c.notifySystemd("Waiting for a decision: this machine is a copy. See the agent's log")
 	c.logger.Error(wording.CopiedMachine(c.original().Address.String(), c.takeOverFlags()))
 	if err := c.stopWorkloads(ctx); err != nil {
@@ -241,8 +268,8 @@ func (c *CopyCheck) awaitDecision(ctx context.Context) error {
 	for !slices.ContainsFunc(c.roles, checkedRole.TakeOverRequested) {
 		if !time.Now().Before(due) {
 			if c.gotOriginalAddress() {
-				c.load()
-				return errOriginalAddress
+				c.reload()
+				return c.recordedState(), nil
 			}
 			due = time.Now().Add(reportInterval)
 			new(copyInquiry).queryServers(ctx, c.cfg, c.roles, true)
@@ -251,11 +278,11 @@ func (c *CopyCheck) awaitDecision(ctx context.Context) error {
 			_ = c.eachRole((*generation.Counter).Save)
 		}
 		if !signal.Pause(ctx, checkInterval) {
-			return ctx.Err()
+			return stateCopy, ctx.Err()
 		}
 	}
 	c.logger.Warn("taking the original's place", "original", c.original().Address)
-	return c.eachRole((*generation.Counter).TakeOver)
+	return stateCleared, c.eachRole((*generation.Counter).TakeOver)
 }
 
 // gotOriginalAddress detects the address again, because an interface can come up long after the agent.
