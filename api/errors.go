@@ -73,7 +73,8 @@ type Error struct {
 	// Losses is set for CodeDataLoss. To go ahead, repeat the request with a Consent that covers them.
 	Losses []Loss `json:",omitempty"`
 
-	cause error // The cause is kept for errors.Is and errors.As. It is not sent over the network.
+	cause error  // The cause is kept for errors.Is and errors.As. It is not sent over the network.
+	hint  string // what WithHint has appended to Message
 }
 
 // ErrorDetail is a problem at a position in a task file. Lines and columns start at 1. Column and Length count Unicode
@@ -83,6 +84,16 @@ type ErrorDetail struct {
 	Line, Column int
 	Length       int    // number of characters to highlight, or 0; never extends past the end of the line
 	Message      string // a single line, without the position
+}
+
+// Position returns where the problem is, as in "cube.hcl:3:5".
+func (d ErrorDetail) Position() string { return fmt.Sprintf("%s:%d:%d", d.File, d.Line, d.Column) }
+
+// ErrorIn returns an Error about a position in a task file. It wraps cause.
+func ErrorIn(code Code, at ErrorDetail, cause error) *Error {
+	e := Errorf(code, "%s: %w", at.Position(), cause)
+	e.Details = []ErrorDetail{at}
+	return e
 }
 
 // Errorf returns an Error with the given code and a formatted message. Like fmt.Errorf, it supports wrapping errors
@@ -95,6 +106,24 @@ func Errorf(code Code, format string, args ...any) *Error {
 		e.cause = err
 	}
 	return e
+}
+
+// WithHint appends a sentence that says what to do, and returns e.
+func (e *Error) WithHint(format string, args ...any) *Error {
+	e.hint = ". " + fmt.Sprintf(format, args...)
+	e.Message += e.hint
+	return e
+}
+
+// SummaryOf returns err's message without the hint that WithHint has added to it, or to an error that it wraps. An
+// error that was received over the network keeps its hint.
+func SummaryOf(err error) string {
+	for inner := err; inner != nil; inner = errors.Unwrap(inner) {
+		if e, ok := inner.(*Error); ok && e.hint != "" {
+			return strings.TrimSuffix(err.Error(), e.hint)
+		}
+	}
+	return err.Error()
 }
 
 func (e *Error) Error() string { return e.Message }

@@ -116,16 +116,19 @@ func (p *Permissions) refusal(c Capability, namespace string) error {
 	if hint := p.NamespaceHint(c); hint != "" && namespace == DefaultNamespace {
 		ask = hint + ". Otherwise, ask"
 	}
+	err := Errorf(CodeForbidden, "%s needs the %q capability %s, but has %s", p.Who, c, inNamespace(namespace),
+		p.roles())
 	if IsClaimSet(p.Who) { // Only an administrator can tell which claims should get the role.
-		return Errorf(CodeForbidden, "%s needs the %q capability %s, but has %s. %s an administrator for a role that has it, and sign in again", p.Who, c, inNamespace(namespace), p.roles(), ask)
+		return err.WithHint("%s an administrator for a role that has it, and sign in again", ask)
 	}
-	return Errorf(CodeForbidden, "%s needs the %q capability %s, but has %s. %s an administrator to run 'cube access grant %s %s%s'", p.Who, c, inNamespace(namespace), p.roles(), ask, p.Who, suggested, flag)
+	return err.WithHint("%s an administrator to run 'cube access grant %s %s%s'", ask, p.Who, suggested, flag)
 }
 
 // taskRefusal has no advice about grants, because nobody can grant anything to a task.
 func (p *Permissions) taskRefusal(c Capability, namespace string) error {
 	if len(p.Grants) == 0 {
-		return Errorf(CodeForbidden, "this task's token has lost its role, because the task's submitter no longer has it. Somebody with that role must run the task file again")
+		return Errorf(CodeForbidden, "this task's token has lost its role, because the task's submitter no longer has it").
+			WithHint("Somebody with that role must run the task file again")
 	}
 	return Errorf(CodeForbidden, "this request needs the %q capability %s, but the task's token has %s", c,
 		inNamespace(namespace), p.roles())

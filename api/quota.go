@@ -188,8 +188,11 @@ func (q Quota) CheckClaim(c RouteClaim) error {
 			return nil
 		}
 	}
-	return c.Errorf("namespace %[1]s may not use host %[2]s (allowed: %[3]s). An admin can change this with 'cube namespace set %[1]s -hosts'", RootNamespaceOf(c.Job), c.Host,
-		cmp.Or(brief.Text(strings.Join(*q.Hosts, ", "), maxKey), "none"))
+	namespace := RootNamespaceOf(c.Job)
+	allowed := cmp.Or(brief.Text(strings.Join(*q.Hosts, ", "), maxKey), "none")
+	err := Errorf(CodeForbidden, "namespace %s may not use host %s (allowed: %s)", namespace, c.Host, allowed).
+		WithHint("An admin can change this with 'cube namespace set %s -hosts'", namespace)
+	return c.Errorf("%w", err)
 }
 
 func coversHost(entry, host string) bool {

@@ -44,42 +44,52 @@ func AuthorityOf(s *server.Server) Authority {
 // sessions and blocking queries.
 func Guard(a Authority, route Route, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		caller, known := api.CallerFrom(r.Context())
 		if r.Method != http.MethodGet {
 			r = r.WithContext(api.WithAudit(r.Context(), route.auditEntry(r)))
 		}
-		switch {
-		case caller.SSO && route.deniedToSSO():
+		caller, known := api.CallerFrom(r.Context())
+		if err := route.checkCaller(caller, known); err != nil {
 			a.RecordRefusal(route.auditEntry(r))
-			httpio.WriteError(w, api.Errorf(api.CodeForbidden, "credentials, machines and servers cannot be managed with single sign-on: log in with an invitation, or run the command on a server"))
-		case caller.Browser && route.deniedToBrowsers():
-			a.RecordRefusal(route.auditEntry(r))
-			httpio.WriteError(w, api.Errorf(api.CodeForbidden,
-				"credentials, machines and servers cannot be managed from a browser: use the CLI"))
-		case caller.Task && route.deniedToBrowsers():
-			a.RecordRefusal(route.auditEntry(r))
-			httpio.WriteError(w, api.Errorf(api.CodeForbidden,
-				"credentials, machines and servers cannot be managed with a task's token"))
-		case caller.Owner:
-			next.ServeHTTP(w, r)
-		case !known, caller.Method == api.AuthNone && !route.Public:
-			a.RecordRefusal(route.auditEntry(r))
-			httpio.WriteError(w, api.Errorf(api.CodeUnauthenticated, "authentication is required"))
-		default:
-			serveRestricted(a, route, caller, next, w, r)
+			httpio.WriteError(w, err)
+			return
 		}
+		if caller.Owner {
+			next.ServeHTTP(w, r)
+			return
+		}
+		serveRestricted(a, route, caller, next, w, r)
 	})
+}
+
+// checkCaller refuses a caller for the way in which it has signed in, whatever its roles are.
+func (r Route) checkCaller(caller api.Caller, known bool) error {
+	cannotManage := func(how string) error {
+		return api.Errorf(api.CodeForbidden, "credentials, machines and servers cannot be managed %s", how)
+	}
+	switch {
+	case caller.SSO && r.deniedToSSO():
+		return cannotManage("with single sign-on: log in with an invitation, or run the command on a server")
+	case caller.Browser && r.deniedToBrowsers():
+		return cannotManage("from a browser: use the CLI")
+	case caller.Task && r.deniedToBrowsers():
+		return cannotManage("with a task's token")
+	case caller.Owner:
+		return nil
+	case !known, caller.Method == api.AuthNone && !r.Public:
+		return api.Errorf(api.CodeUnauthenticated, "authentication is required")
+	}
+	return nil
 }
 
 func serveRestricted(a Authority, route Route, caller api.Caller, next http.Handler, w http.ResponseWriter,
 	r *http.Request) {
 	var object atomic.Pointer[string]
-	w = &httpio.RefusalRecorder{ResponseWriter: w, Record: func(message string) {
+	w = &httpio.RefusalRecorder{ResponseWriter: w, Record: func(summary string) {
 		e := route.auditEntry(r)
 		if name := object.Load(); name != nil {
 			e.Object = *name
 		}
-		e.Detail, _, _ = strings.Cut(message, ". ") // omit the hint
+		e.Detail = summary
 		a.RecordRefusal(e)
 	}}
 	p := a.Permissions(caller)

@@ -45,7 +45,7 @@ func WriteError(w http.ResponseWriter, err error) {
 		code = api.CodeUnavailable
 	}
 	if recorder, ok := w.(*RefusalRecorder); ok && code == api.CodeForbidden {
-		recorder.Record(err.Error())
+		recorder.Record(api.SummaryOf(err))
 	}
 	WriteStatus(w, code.HTTPStatus(), &api.Error{Code: code, Message: err.Error(), Details: api.DetailsOf(err),
 		Losses: api.LossesOf(err)})
@@ -63,7 +63,7 @@ func WriteStatus(w http.ResponseWriter, status int, e *api.Error) {
 // itself.
 type RefusalRecorder struct {
 	http.ResponseWriter
-	Record func(message string) // called for each CodeForbidden error
+	Record func(summary string) // called for each CodeForbidden error; see api.SummaryOf
 }
 
 // Unwrap lets http.ResponseController access the connection.

@@ -194,7 +194,8 @@ func (s *Service) checkQuorumWithout(id string) error {
 		}
 	}
 	if alive <= voters/2 {
-		return api.Errorf(api.CodeForbidden, "only %d of the remaining %d servers are alive, which is not a majority. Start the other servers, or first give up the lost ones with 'cube node recover'", alive, voters)
+		return api.Errorf(api.CodeForbidden, "only %d of the remaining %d servers are alive, which is not a majority", alive, voters).
+			WithHint("Start the other servers, or first give up the lost ones with 'cube node recover'")
 	}
 	return nil
 }

@@ -128,8 +128,9 @@ func (c *HostCheck) NewVersion(j *api.Job) error {
 			if c.volumesOf(namespace)[v.Source].host {
 				return c.refusal(j.Name, "the host volume "+v.Source)
 			}
-			return api.Errorf(api.CodeForbidden, "job %[1]q uses volume %[2]s, which was not created for namespace %[3]s. Run 'cube volume create -namespace %[3]s %[2]s' first",
-				j.Name, v.Source, namespace)
+			return api.Errorf(api.CodeForbidden, "job %q uses volume %s, which was not created for namespace %s",
+				j.Name, v.Source, namespace).
+				WithHint("Run 'cube volume create -namespace %s %s' first", namespace, v.Source)
 		}
 	}
 	if err := c.Tasks(j, j.Tasks...); err != nil {

@@ -41,7 +41,7 @@ func (s *Service) CheckHostConsent(ctx context.Context, jobs []*api.Job, accepte
 	if len(refused) == 0 {
 		return nil
 	}
-	return api.Errorf(code, "%s. %s", strings.Join(refused, "; "), hostConsentHint(ctx, requests))
+	return api.Errorf(code, "%s", strings.Join(refused, "; ")).WithHint("%s", hostConsentHint(ctx, requests))
 }
 
 // HostConsentWarnings says in a plan what CheckHostConsent would refuse.

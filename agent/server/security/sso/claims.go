@@ -101,9 +101,8 @@ func (p Provider) noGrantError(c claims) error {
 		if own := c.values("groups"); len(own) > 0 {
 			orGroups = fmt.Sprintf(", or to grant a role to one of your groups: %.200s", strings.Join(own, ", "))
 		}
-		return api.Errorf(api.CodeForbidden,
-			"no grant matches %s%s. Ask an administrator to run 'cube access grant %s viewer'%s",
-			name, c.missingClaimsHint(), name, orGroups)
+		return api.Errorf(api.CodeForbidden, "no grant matches %s%s", name, c.missingClaimsHint()).
+			WithHint("Ask an administrator to run 'cube access grant %s viewer'%s", name, orGroups)
 	}
 	gitHubClaims := []string{"repository_id", "ref", "event_name"}
 	gitLabClaims := []string{"project_id", "ref_path"}
@@ -116,13 +115,11 @@ func (p Provider) noGrantError(c claims) error {
 	// Strangers can't cause these events. The event is "" if the token doesn't name one.
 	trustedEvents := []string{"", "push", "release", "schedule", "workflow_dispatch"}
 	if !slices.Contains(trustedEvents, c.text("event_name")) {
-		return api.Errorf(api.CodeForbidden,
-			"no grant matches %s. Strangers may be able to cause this event, so prefer to deploy after a push",
-			suggested)
+		return api.Errorf(api.CodeForbidden, "no grant matches %s", suggested).
+			WithHint("Strangers may be able to cause this event, so prefer to deploy after a push")
 	}
-	return api.Errorf(api.CodeForbidden,
-		"no grant matches %s. Ask an administrator to run 'cube access grant %s ci -namespace <namespace>'",
-		name, suggested)
+	return api.Errorf(api.CodeForbidden, "no grant matches %s", name).
+		WithHint("Ask an administrator to run 'cube access grant %s ci -namespace <namespace>'", suggested)
 }
 
 // missingClaimsHint says what a person's ID token lacks for the usual grants, as the end of a sentence.

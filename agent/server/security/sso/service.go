@@ -154,7 +154,8 @@ func (s *Service) issue(ctx context.Context, p Provider, c claims, kind api.Toke
 	id := access.Identity{Name: brief.Text(p.nameOf(c), maxName), Matched: matched,
 		Subject: api.OIDCProvider(p).HolderSubject(c.text("sub"))}
 	if len(matched) == 0 && suspended != "" {
-		return nil, api.Errorf(api.CodeForbidden, "the grant for %s was made when provider %q had another issuer or purpose. Ask an administrator to grant the role again", suspended, p.Name)
+		return nil, api.Errorf(api.CodeForbidden, "the grant for %s was made when provider %q had another issuer or purpose", suspended, p.Name).
+			WithHint("Ask an administrator to grant the role again")
 	}
 	if len(matched) == 0 {
 		return nil, p.noGrantError(c)
