@@ -23,6 +23,8 @@ type Problem struct {
 	Reason   string    // the cause, or why it matters, in full sentences; may be empty
 	// Hint says how to fix it, in full sentences. Commands are in single quotes. Subjects may have their own.
 	Hint string `json:",omitempty"`
+	// InFile has the parts of Summary if that begins with a position in a task file.
+	InFile *ErrorDetail `json:",omitempty"`
 	// Planned is set while the problem is an expected part of work that has not overrun. It raises no alarm.
 	Planned bool `json:",omitempty"`
 

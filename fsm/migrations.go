@@ -12,5 +12,6 @@ import (
 var migrations = stored.Format{
 	{ // FSM version 2
 		stored.Added[api.Task]("Database"),
+		stored.Added[api.Problem]("InFile"),
 	},
 }

@@ -53,10 +53,10 @@ func (s *Session) Report(err error) int {
 		s.hint(err)
 	case errors.As(err, &f) && api.CodeOf(f.err) == api.CodeNotFound:
 		// Not-found errors are self-explanatory, so omit the action.
-		fmt.Fprintf(s.Stderr, "Error: %s\n", PrintableLines(s.relocate(f.err.Error())))
+		fmt.Fprintf(s.Stderr, "Error: %s\n", PrintableLines(s.errorText(f.err)))
 	case errors.As(err, &f):
 		fmt.Fprintf(s.Stderr, "Error %s: %s\n", Printable(f.action),
-			strings.TrimRight(PrintableLines(s.relocate(f.err.Error())), "\n"))
+			strings.TrimRight(PrintableLines(s.errorText(f.err)), "\n"))
 		s.hint(f.err)
 		if s.explainer != nil {
 			s.explainer.Hint(s, f.err)

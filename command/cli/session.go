@@ -25,8 +25,8 @@ type Session struct {
 // Explainer relates the servers' messages to the files that the user wrote. A command needs one if it submits a
 // generated file, as it does for a Compose project.
 type Explainer interface {
-	// Relocate replaces the positions in an error or a warning with those that the user knows.
-	Relocate(message string) string
+	// Position returns the place that the user knows for a position in a file.
+	Position(at api.ErrorDetail) string
 	// Hint prints what to do about an error, if it knows. The error itself has been printed.
 	Hint(s *Session, err error)
 }
@@ -34,11 +34,25 @@ type Explainer interface {
 // ExplainWith passes the errors and warnings that the session prints from now on through e.
 func (s *Session) ExplainWith(e Explainer) { s.explainer = e }
 
-func (s *Session) relocate(message string) string {
-	if s.explainer == nil {
-		return message
+// errorText returns err's message, with the positions that the user knows. It leaves out the generated file's lines.
+func (s *Session) errorText(err error) string {
+	details := api.DetailsOf(err)
+	if s.explainer == nil || len(details) == 0 {
+		return err.Error()
 	}
-	return s.explainer.Relocate(message)
+	var lines []string
+	for _, d := range details {
+		lines = append(lines, s.explainer.Position(d)+": "+d.Message)
+	}
+	return strings.Join(lines, "\n")
+}
+
+// warningText is like errorText for a warning.
+func (s *Session) warningText(w api.Problem) string {
+	if s.explainer != nil && w.InFile != nil {
+		w.Summary = s.explainer.Position(*w.InFile) + ": " + w.InFile.Message
+	}
+	return w.Line()
 }
 
 // GeneralFlags are the flags shared by all commands. Offline commands omit -address.

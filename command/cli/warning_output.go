@@ -11,7 +11,7 @@ import (
 // PrintWarnings prints each warning to standard error.
 func (s *Session) PrintWarnings(warnings []api.Problem) {
 	for _, w := range warnings {
-		fmt.Fprintf(s.Stderr, "Warning: %s\n", Printable(s.relocate(w.Line())))
+		fmt.Fprintf(s.Stderr, "Warning: %s\n", Printable(s.warningText(w)))
 	}
 }
 

@@ -36,7 +36,9 @@ func (p *Project) packArtifacts(ctx context.Context, jobs []*api.Job) (images bu
 				return err
 			}
 			b.Digest = image.archive.Digest()
-			p.compose.noteEdits(ctx, s, files.repository(j.Source.FileName), t.Name, a, source, b.Digest)
+			if p.isCompose() {
+				p.compose.noteEdits(ctx, s, root, t.Name, a, source, b.Digest)
+			}
 			packed[key] = b
 			images = append(images, image)
 		}

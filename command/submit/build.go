@@ -355,7 +355,7 @@ func buildError(j *api.Job, b api.Build, key, format string, args ...any) error 
 
 func locatedError(j *api.Job, field *api.FieldError) error {
 	if at := jobspec.Locate(j, field); at != nil {
-		return fmt.Errorf("%s:%d:%d: %w", at.File, at.Line, at.Column, field.Err)
+		return api.ErrorIn(api.CodeInvalid, *at, field.Err)
 	}
 	return field
 }
@@ -391,7 +391,7 @@ func (p *Project) pushImage(ctx context.Context, cluster api.Cluster, i builtIma
 	}
 	push := api.ImagePush{Namespace: string(i.namespace), Name: name, ImageManifest: manifest}
 	smallArtifactOrSeed := i.localID == "" && push.Size() < api.MaxBlobChunk
-	quiet := p.compose != nil && smallArtifactOrSeed // A Compose project has many of them.
+	quiet := p.isCompose() && smallArtifactOrSeed // A Compose project has many of them.
 	if !quiet {
 		defer p.s.Begin(ctx, fmt.Sprintf("Pushing %s (%s)", title, api.ShortDigest(i.archive.Digest())), false)()
 	}

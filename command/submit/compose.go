@@ -7,9 +7,7 @@ import (
 	"maps"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"cube/api"
@@ -23,11 +21,19 @@ import (
 
 // composeInput is a Compose project, and the task file that stands for it.
 type composeInput struct {
-	project  *compose.Project
-	job      *convert.ComposeJob
-	origin   origin
-	current  *api.Job          // set by checkJobs, if the cluster has the job
-	projects map[string]string // of the other jobs that checkJobs has seen
+	project *compose.Project
+	job     *convert.ComposeJob
+	origin  origin
+	cluster composeCluster // zero until Project.Plan or Project.Submit has read it
+}
+
+// composeCluster is what a cluster has that concerns a Compose project.
+type composeCluster struct {
+	name      string            // of the project's job
+	current   *api.Job          // nil if the job is new
+	volumes   []*api.VolumeView // only for a new job
+	added     []diskMount       // the project's mounts that its job lacks
+	neighbors []*api.Job        // the other services in the namespace; only if they can be in the way
 }
 
 // isCompose reports whether the file is a Compose file, or the directory of a Compose project.
@@ -127,52 +133,59 @@ func (p *Project) readCompose(ctx context.Context) (api.Submission, error) {
 		return api.Submission{}, cli.Failed(err, "reading the Compose project")
 	}
 	p.inputs.Files.secret = loaded.SecretFiles
-	p.compose = &composeInput{project: loaded, job: job, origin: originOf(ctx, p.s, loaded.Dir),
-		projects: map[string]string{}}
+	p.compose = &composeInput{project: loaded, job: job, origin: originOf(ctx, p.s, loaded.Dir)}
 	p.s.ExplainWith(p.compose)
 	return api.Submission{Source: string(job.HCL), FileName: loaded.MainFile, Variables: job.Variables}, nil
 }
 
-// checkJobs refuses a project that would take over another project's job, or lose its own job. It also refuses one that
-// expects to share something with another project. c may be nil.
-func (c *composeInput) checkJobs(ctx context.Context, s *cli.Session, cluster api.Cluster, sub api.Submission) error {
-	if c == nil {
-		return nil
-	}
-	name := composeJobName(sub.Namespace, c.project.Name)
-	status, err := cli.JobIfAny(ctx, cluster, name)
+// readCluster asks the servers for all that checkJobs needs.
+func (c *composeInput) readCluster(ctx context.Context, cluster api.Cluster,
+	sub api.Submission) (composeCluster, error) {
+	found := composeCluster{name: composeJobName(sub.Namespace, c.project.Name)}
+	status, err := cli.JobIfAny(ctx, cluster, found.name)
 	if err != nil {
-		return err
+		return found, err
 	}
-	var current *api.Job
-	var volumes []*api.VolumeView // only for a new job
 	if status != nil {
-		current = status.Job
-		c.current = current
-		err = c.job.CheckCurrent(current)
+		found.current = status.Job
 	} else {
-		volumes, _, err = cluster.ListVolumes(ctx, api.Query{})
+		found.volumes, _, err = cluster.ListVolumes(ctx, api.Query{})
+		if err != nil {
+			return found, err
+		}
 	}
-	if err != nil {
-		return err
-	}
-	if err := c.checkOrigin(s, name, current, volumes); err != nil {
-		return err
-	}
-	added := addedMounts(sub, current)
-	nothingNew := current != nil && len(added) == 0
+	found.added = addedMounts(sub, found.current)
+	nothingNew := found.current != nil && len(found.added) == 0
 	if nothingNew && !c.job.MayShare() {
-		return nil
+		return found, nil
 	}
-	return eachNeighbor(ctx, cluster, name, func(other *api.Job) error {
-		if err := c.checkRenamed(s, name, other, volumes); err != nil {
+	found.neighbors, err = neighborsOf(ctx, cluster, found.name)
+	return found, err
+}
+
+// checkJobs refuses a project that would take over another project's job, or lose its own job. It also refuses one that
+// expects to share something with another project.
+func (c *composeInput) checkJobs(ctx context.Context, s *cli.Session) error {
+	if c.cluster.current != nil {
+		if err := c.job.CheckCurrent(c.cluster.current); err != nil {
+			return err
+		}
+	}
+	if err := c.checkOrigin(s); err != nil {
+		return err
+	}
+	for _, other := range c.cluster.neighbors {
+		if err := c.checkRenamed(s, other); err != nil {
 			return err
 		}
 		if err := c.job.CheckNeighbor(other); err != nil && !other.Stopped {
 			return err
 		}
-		return c.checkSharedFiles(ctx, s, name, added, other)
-	})
+		if err := c.checkSharedFiles(ctx, s, other); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // addedMounts returns the mounts of a project that its job lacks. current may be nil.
@@ -185,11 +198,11 @@ func addedMounts(sub api.Submission, current *api.Job) []diskMount {
 	return slices.DeleteFunc(diskMounts(file.Jobs[0]), func(m diskMount) bool { return slices.Contains(had, m) })
 }
 
-// eachNeighbor calls check for the other services in the namespace of a job, until it fails.
-func eachNeighbor(ctx context.Context, cluster api.Cluster, name string, check func(*api.Job) error) error {
+// neighborsOf returns the other services in the namespace of a job.
+func neighborsOf(ctx context.Context, cluster api.Cluster, name string) (neighbors []*api.Job, _ error) {
 	jobs, _, err := cluster.ListJobs(ctx, api.Query{})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for _, j := range jobs {
 		neighbor := j.Name != name && api.NamespaceOf(j.Name) == api.NamespaceOf(name)
@@ -197,14 +210,14 @@ func eachNeighbor(ctx context.Context, cluster api.Cluster, name string, check f
 			continue
 		}
 		other, err := cli.JobIfAny(ctx, cluster, j.Name)
-		if other != nil {
-			err = check(other.Job)
-		}
 		if err != nil {
-			return err
+			return nil, err
+		}
+		if other != nil {
+			neighbors = append(neighbors, other.Job)
 		}
 	}
-	return nil
+	return neighbors, nil
 }
 
 func composeJobName(namespace, project string) string {
@@ -212,12 +225,13 @@ func composeJobName(namespace, project string) string {
 }
 
 // checkKept refuses to change a service whose profile is off. It may have been started with variables that are no
-// longer set. c may be nil.
-func (c *composeInput) checkKept(ctx context.Context, cluster api.Cluster, sub api.Submission) error {
-	if c == nil || len(c.project.Kept) == 0 {
+// longer set.
+func (p *Project) checkKept(ctx context.Context, cluster api.Cluster) error {
+	if !p.isCompose() || len(p.compose.project.Kept) == 0 {
 		return nil
 	}
-	f, err := cluster.PlanJobs(ctx, sub)
+	c := p.compose
+	f, err := cluster.PlanJobs(ctx, p.Submission)
 	if err != nil {
 		return err
 	}
@@ -230,9 +244,9 @@ func (c *composeInput) checkKept(ctx context.Context, cluster api.Cluster, sub a
 	return nil
 }
 
-// checkData refuses to start empty where Compose has left data, and warns about starting beside Compose. c may be nil.
+// checkData refuses to start empty where Compose has left data, and warns about starting beside Compose.
 func (c *composeInput) checkData(ctx context.Context, s *cli.Session, cluster api.Cluster, sub api.Submission) error {
-	if c == nil || api.IsPreview(sub.Namespace) {
+	if api.IsPreview(sub.Namespace) {
 		return nil
 	}
 	err := checkExistingData(ctx, s, cluster, sub,
@@ -240,7 +254,7 @@ func (c *composeInput) checkData(ctx context.Context, s *cli.Session, cluster ap
 	if err != nil {
 		return err
 	}
-	starts := c.current == nil || c.current.Stopped
+	starts := c.cluster.current == nil || c.cluster.current.Stopped
 	if starts && runsUnderCompose(ctx, s, c.project.Name) { // Only warn, because it may be a development copy.
 		fmt.Fprintf(s.Stderr, "Warning: Compose still runs this project on this computer, so it would run twice. To stop that copy, run 'docker compose -p %s stop'\n", c.project.Name)
 	}
@@ -258,18 +272,19 @@ func runsUnderCompose(ctx context.Context, s *cli.Session, project string) bool 
 }
 
 // noteEdits names the local files of a read-only mount that differ from those of the running version. Within a
-// directory, it goes by modification times. c may be nil.
+// directory, it goes by modification times.
 func (c *composeInput) noteEdits(ctx context.Context, s *cli.Session, root *project.Root, task string, a api.Artifact,
 	source, digest string) {
-	if c == nil || c.current == nil || c.current.Task(task) == nil {
+	current := c.cluster.current
+	if current == nil || current.Task(task) == nil {
 		return
 	}
 	differs := func(o api.Artifact) bool { return o.Source == a.Source && o.Digest != digest }
-	if !slices.ContainsFunc(c.current.Task(task).Artifacts, differs) {
+	if !slices.ContainsFunc(current.Task(task).Artifacts, differs) {
 		return
 	}
 	var names []string
-	for _, name := range root.ChangedSince(ctx, source, c.current.SubmittedAt) {
+	for _, name := range root.ChangedSince(ctx, source, current.SubmittedAt) {
 		names = append(names, path.Join(a.Source, name))
 	}
 	if len(names) == 0 {
@@ -278,13 +293,5 @@ func (c *composeInput) noteEdits(ctx context.Context, s *cli.Session, root *proj
 	s.LogStep(false, "changed: %s", brief.List(names, 3))
 }
 
-// Relocate replaces the positions in the generated task file, which the user has never seen, with the project's keys.
-func (c *composeInput) Relocate(message string) string {
-	// The parser's errors quote the line, indented.
-	position := regexp.MustCompile(regexp.QuoteMeta(c.project.MainFile) + `:(\d+)(?::\d+)?(: .*)(?:\n[ \t].*)*`)
-	return position.ReplaceAllStringFunc(message, func(found string) string {
-		m := position.FindStringSubmatch(found)
-		line, _ := strconv.Atoi(m[1])
-		return c.job.Origin(line) + m[2]
-	})
-}
+// Position replaces a position in the generated task file, which the user has never seen, with the project's key.
+func (c *composeInput) Position(at api.ErrorDetail) string { return c.job.Origin(at.Line) }

@@ -104,9 +104,10 @@ func (o origin) foreignFile(name string, current *api.Job, volumes []*api.Volume
 	return file
 }
 
-// checkOrigin refuses to take over the job of another directory, or the data that it has left. current may be nil.
-func (c *composeInput) checkOrigin(s *cli.Session, name string, current *api.Job, volumes []*api.VolumeView) error {
-	from := c.origin.foreignFile(name, current, volumes)
+// checkOrigin refuses to take over the job of another directory, or the data that it has left.
+func (c *composeInput) checkOrigin(s *cli.Session) error {
+	name := c.cluster.name
+	from := c.origin.foreignFile(name, c.cluster.current, c.cluster.volumes)
 	consent := api.OriginConsent(name)
 	if from == "" || slices.Contains(s.Flags.Consent.Loss, consent) {
 		return nil
@@ -117,9 +118,8 @@ func (c *composeInput) checkOrigin(s *cli.Session, name string, current *api.Job
 // checkRenamed refuses a new job that would start empty, although the project has data under its earlier name. The
 // servers detect a rename if the origin is the same. This check covers a renamed directory, because only this computer
 // can see that the old one is gone.
-func (c *composeInput) checkRenamed(s *cli.Session, name string, other *api.Job, volumes []*api.VolumeView) error {
+func (c *composeInput) checkRenamed(s *cli.Session, other *api.Job) error {
 	project := convert.ProjectOf(other)
-	c.projects[other.Name] = project
 	if project == "" || c.origin.ownsJob(other) {
 		return nil
 	}
@@ -128,7 +128,7 @@ func (c *composeInput) checkRenamed(s *cli.Session, name string, other *api.Job,
 		return nil
 	}
 	var left []string
-	for _, v := range volumes {
+	for _, v := range c.cluster.volumes {
 		owned := v.Label.Owner == other.Name && v.Label.Slot == 0 && len(v.Bindings) > 0
 		if !owned || v.Empty {
 			continue
@@ -140,15 +140,19 @@ func (c *composeInput) checkRenamed(s *cli.Session, name string, other *api.Job,
 	if len(left) == 0 {
 		return nil
 	}
-	return api.Errorf(api.CodeDataLoss, "this project has run as job %q, so the new job %q would start without its data. To go on with that job, set 'name: %s' at the top of the Compose file. To start empty, add -accept-loss %s", other.Name, name, project, strings.Join(left, ","))
+	return api.Errorf(api.CodeDataLoss, "this project has run as job %q, so the new job %q would start without its data. To go on with that job, set 'name: %s' at the top of the Compose file. To start empty, add -accept-loss %s", other.Name, c.cluster.name, project, strings.Join(left, ","))
 }
 
 // Hint says how to keep the job of a project that the servers take for a renamed one.
 func (c *composeInput) Hint(s *cli.Session, err error) {
 	for _, l := range api.LossesOf(err) {
-		if l.Kind == api.LossRenamed && c.projects[l.Data.Job] != "" {
+		i := slices.IndexFunc(c.cluster.neighbors, func(j *api.Job) bool { return j.Name == l.Data.Job })
+		if l.Kind != api.LossRenamed || i < 0 {
+			continue
+		}
+		if project := convert.ProjectOf(c.cluster.neighbors[i]); project != "" {
 			fmt.Fprintf(s.Stderr, "To go on with job %q instead, set 'name: %s' at the top of the Compose file\n",
-				l.Data.Job, cli.Printable(c.projects[l.Data.Job]))
+				l.Data.Job, cli.Printable(project))
 			return
 		}
 	}
@@ -195,13 +199,12 @@ func (m diskMount) pathFrom(dir string) string {
 
 // checkSharedFiles refuses a mount whose files another project has too, if either project writes to the files and
 // either project only gets a copy of them.
-func (c *composeInput) checkSharedFiles(ctx context.Context, s *cli.Session, name string, added []diskMount,
-	other *api.Job) error {
-	consent := name + "/split"
+func (c *composeInput) checkSharedFiles(ctx context.Context, s *cli.Session, other *api.Job) error {
+	consent := c.cluster.name + "/split"
 	if other.File == "" || slices.Contains(s.Flags.Consent.Loss, consent) {
 		return nil
 	}
-	for _, own := range added {
+	for _, own := range c.cluster.added {
 		// If the other job comes from a repository, its paths start with the repository's name. The mount may point
 		// into a clone of that repository, so compare that name too.
 		local := own.pathFrom(filepath.ToSlash(c.origin.dir))

@@ -59,7 +59,7 @@ func (t *Flags) Read(ctx context.Context, s *cli.Session, source Source) (*Proje
 	sub.Directory = sub.Set
 	mayHaveData := strings.Contains(sub.Source, "volume") || strings.Contains(sub.Source, "host_paths")
 	switch {
-	case p.compose != nil:
+	case p.isCompose():
 		sub.Directory = p.compose.origin.name()
 	case sub.Set == "" && cli.IsFile(sub.FileName) && mayHaveData: // Asking Git takes time.
 		sub.Directory = originOf(ctx, s, filepath.Dir(sub.FileName)).name()

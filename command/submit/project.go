@@ -56,13 +56,26 @@ func (p *Project) read(ctx context.Context) (sub api.Submission, err error) {
 	return sub, err
 }
 
+func (p *Project) isCompose() bool { return p.compose != nil }
+
+// prepareCompose reads what the cluster has of a Compose project, and stops if the project doesn't fit in with that.
+func (p *Project) prepareCompose(ctx context.Context, cluster api.Cluster) (err error) {
+	p.compose.cluster, err = p.compose.readCluster(ctx, cluster, p.Submission)
+	if err != nil {
+		return err
+	}
+	return p.compose.checkJobs(ctx, p.s)
+}
+
 // Plan builds the project's images without uploading them, and asks the servers what Submit would change.
 func (p *Project) Plan(ctx context.Context, cluster api.Cluster) (*api.Forecast, error) {
-	if err := p.compose.checkJobs(ctx, p.s, cluster, p.Submission); err != nil {
-		return nil, err
-	}
-	if err := p.compose.checkData(ctx, p.s, cluster, p.Submission); err != nil {
-		fmt.Fprintf(p.s.Stderr, "Warning: %s\n", cli.PrintableLines(err.Error()))
+	if p.isCompose() {
+		if err := p.prepareCompose(ctx, cluster); err != nil {
+			return nil, err
+		}
+		if err := p.compose.checkData(ctx, p.s, cluster, p.Submission); err != nil {
+			fmt.Fprintf(p.s.Stderr, "Warning: %s\n", cli.PrintableLines(err.Error()))
+		}
 	}
 	p.Submission.Commit = currentCommit(ctx, p.s, p.Submission.FileName)
 	p.Submission.Pull = p.pull
@@ -75,7 +88,7 @@ func (p *Project) Plan(ctx context.Context, cluster api.Cluster) (*api.Forecast,
 	if err != nil {
 		return nil, cli.Failed(err, "planning %q", p.source.Name())
 	}
-	if err := p.compose.checkKept(ctx, cluster, p.Submission); err != nil {
+	if err := p.checkKept(ctx, cluster); err != nil {
 		return nil, cli.Failed(err, "planning %q", p.source.Name())
 	}
 	forecast.Warnings = append(forecast.Warnings, p.olderCommitWarnings(ctx, cluster)...)
@@ -90,11 +103,13 @@ type Terms struct {
 
 // Submit builds and uploads the project's images, and registers its jobs. It doesn't wait for them to run.
 func (p *Project) Submit(ctx context.Context, cluster api.Cluster, terms Terms) (*api.Registered, error) {
-	if err := p.compose.checkJobs(ctx, p.s, cluster, p.Submission); err != nil {
-		return nil, err
-	}
-	if err := p.compose.checkData(ctx, p.s, cluster, p.Submission); err != nil {
-		return nil, cli.Failed(err, "running %q", p.source.Name())
+	if p.isCompose() {
+		if err := p.prepareCompose(ctx, cluster); err != nil {
+			return nil, err
+		}
+		if err := p.compose.checkData(ctx, p.s, cluster, p.Submission); err != nil {
+			return nil, cli.Failed(err, "running %q", p.source.Name())
+		}
 	}
 	p.Submission.Commit = currentCommit(ctx, p.s, p.Submission.FileName)
 	p.Submission.Pull = p.pull
@@ -104,7 +119,7 @@ func (p *Project) Submit(ctx context.Context, cluster api.Cluster, terms Terms) 
 		return nil, err
 	}
 	p.Submission.CheckIndex = terms.CheckIndex
-	if err := p.compose.checkKept(ctx, cluster, p.Submission); err != nil {
+	if err := p.checkKept(ctx, cluster); err != nil {
 		return nil, cli.Failed(err, "running %q", p.source.Name())
 	}
 	p.s.PrintWarnings(p.olderCommitWarnings(ctx, cluster)) // A newer run may have arrived during the build.

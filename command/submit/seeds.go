@@ -305,7 +305,7 @@ func (p *seedPacker) keepsRunning(t *api.Task) bool {
 // not.
 func (p *seedPacker) editAffectsTask(name string) bool {
 	definition := []string{p.job.Source.FileName}
-	if p.project.compose != nil {
+	if p.project.isCompose() {
 		definition = p.project.compose.project.Files
 	}
 	jobDir := filepath.Dir(p.job.Source.FileName)

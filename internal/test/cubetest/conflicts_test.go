@@ -135,6 +135,9 @@ func TestProjectNeedsOnlyOneNodeWithItsPort(t *testing.T) {
 		if len(warnings) != 1 || !strings.Contains(warnings[0].Line(), "fails if it is placed there") {
 			c.t.Errorf("the warnings are %+v", warnings)
 		}
+		if at := warnings[0].InFile; at == nil || warnings[0].Summary != at.Position()+": "+at.Message {
+			c.t.Errorf("the warning %q has the parts %+v", warnings[0].Summary, at)
+		}
 
 		// The job stays on its node, so it doesn't help that the other one has the port.
 		c.Runs("shop", 1, time.Minute)

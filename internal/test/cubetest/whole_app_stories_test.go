@@ -148,6 +148,13 @@ func TestSwitchNamesThePortThatIsMissing(t *testing.T) {
 	})
 }
 
+func TestServersRefusalPointsIntoTheComposeFile(t *testing.T) {
+	withDeployer(t, 1, func(o *deployer) {
+		file := project("", `web: {image: "app:1", restart: always, ports: ["5555:80"]}`)
+		o.says("run "+o.put("compose.yaml", file), 1, "compose.yaml:5: services.web.ports: ", "Cube itself uses port")
+	})
+}
+
 func TestNightlyJobLearnsAtOnceThatItIsLockedOut(t *testing.T) {
 	const nightly = `task "nightly" {
   type  = "batch"

@@ -71,7 +71,5 @@ func ErrorInFile(code api.Code, j *api.Job, field *api.FieldError) error {
 	if at == nil {
 		return api.Errorf(code, "job %q: %w", j.Name, field)
 	}
-	err := api.Errorf(code, "%s:%d:%d: %w", at.File, at.Line, at.Column, field.Err)
-	err.Details = []api.ErrorDetail{*at}
-	return err
+	return api.ErrorIn(code, *at, field.Err)
 }

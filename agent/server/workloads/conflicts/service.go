@@ -89,11 +89,12 @@ func judge(j *api.Job, verdicts []verdict) (warnings []api.Problem, _ error) {
 }
 
 func warning(j *api.Job, field *api.FieldError, hint string) api.Problem {
-	summary := fmt.Sprintf("job %q: %v", j.Name, field)
+	w := wording.JobWarning(j.Name, fmt.Sprintf("job %q: %v", j.Name, field), hint)
 	if at := jobspec.Locate(j, field); at != nil {
-		summary = fmt.Sprintf("%s:%d:%d: %v", at.File, at.Line, at.Column, field.Err)
+		w.Summary = fmt.Sprintf("%s: %v", at.Position(), field.Err)
+		w.InFile = at
 	}
-	return wording.JobWarning(j.Name, summary, hint)
+	return w
 }
 
 // inspect returns a verdict for each node that the job could run on.
