@@ -194,7 +194,7 @@ func SecretUnderData(job, task, secret string) api.Problem {
 func VariableNotSecret(j *api.Job, name string) api.Problem {
 	hint := fmt.Sprintf("Change its .env file, or write %s = secret(%[1]q) in its env. Then run the job.", name)
 	if j.IsCompose() {
-		hint = "A Compose project takes variables from its .env file, which Cube encrypts too. Set it there, and run the job."
+		hint = fmt.Sprintf("A Compose project takes variables from its .env file, which Cube encrypts too. Set it there, and run the job. Only a task file can say %s = secret(%[1]q).", name)
 	}
 	return JobWarning(j.Name, fmt.Sprintf("job %q has a variable %s, but doesn't use this secret", j.Name, name), hint)
 }
