@@ -364,12 +364,12 @@ func (t *Task) CheckAllowance() (longest time.Duration) {
 	case t.Update.HealthyDeadline != DefaultHealthyDeadline:
 		return 0
 	case t.HasImageCheck():
-		return MaxHold // Only the node knows the timing.
+		return MaxDeploymentWait // Only the node knows the timing.
 	}
 	for _, c := range t.Checks {
 		if c.Type == CheckExec && !c.RoutingOnly {
 			longest = max(longest, c.StartPeriod+time.Duration(c.FailuresBeforeCritical+1)*(c.Interval+c.Timeout))
 		}
 	}
-	return min(longest, MaxHold)
+	return min(longest, MaxDeploymentWait)
 }

@@ -10,7 +10,7 @@ type DeploymentStatus string
 
 const (
 	DeploymentRunning    DeploymentStatus = "running"    // in progress
-	DeploymentPaused     DeploymentStatus = "paused"     // paused by a user, for at most MaxHold
+	DeploymentPaused     DeploymentStatus = "paused"     // paused by a user, for at most MaxDeploymentWait
 	DeploymentSuccessful DeploymentStatus = "successful" // all instances have been updated and have become healthy
 	// The deployment missed a deadline, or a user marked it as failed.
 	DeploymentFailed DeploymentStatus = "failed"
@@ -81,6 +81,6 @@ type Deployments interface {
 	ChangeDeployment(ctx context.Context, id string, o DeploymentAction, w WriteMeta) (*DeploymentView, error)
 }
 
-// MaxHold is how long a deployment can be paused or awaiting promotion before it fails. This keeps forgotten
+// MaxDeploymentWait is how long a deployment can be paused or awaiting promotion before it fails. This keeps forgotten
 // deployments from staying active forever.
-const MaxHold = 24 * time.Hour
+const MaxDeploymentWait = 24 * time.Hour

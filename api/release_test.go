@@ -74,9 +74,9 @@ func TestInvalidReleases(t *testing.T) {
 
 func TestWhatAReleaseStepHolds(t *testing.T) {
 	for name, c := range map[string]struct {
-		job  string
-		task Task
-		held bool
+		job   string
+		task  Task
+		waits bool
 	}{
 		"the same image":              {"worker", Task{Image: "web:2@sha256:22"}, true},
 		"another name for it":         {"worker", Task{Image: "cube.internal/worker@sha256:22"}, true},
@@ -86,8 +86,8 @@ func TestWhatAReleaseStepHolds(t *testing.T) {
 	} {
 		web := withRelease(func(_ *Job, t *Task) { t.Image = "web:2@sha256:22" })
 		file := []*Job{web, {Name: c.job, Tasks: []*Task{&c.task}}}
-		if got := WithReleaseHolds(file, func(string) []*Job { return nil })[1]; got.Held() != c.held {
-			t.Errorf("%s: the holds are %+v", name, got.Holds)
+		if got := WithReleaseWaits(file, func(string) []*Job { return nil })[1]; got.AwaitsAnyRelease() != c.waits {
+			t.Errorf("%s: it waits for %+v", name, got.Holds)
 		}
 	}
 }
@@ -97,14 +97,14 @@ func TestRejectedCodeStaysHeldWithoutItsFile(t *testing.T) {
 	worker := &Job{Name: "worker", Tasks: []*Task{{Name: "worker", Image: web.Tasks[0].Image}}}
 	stored := map[string][]*Job{}
 	versions := func(job string) []*Job { return stored[job] }
-	for _, j := range WithReleaseHolds([]*Job{web, worker}, versions) {
+	for _, j := range WithReleaseWaits([]*Job{web, worker}, versions) {
 		stored[j.Name] = []*Job{j}
 	}
-	if !WithReleaseHolds([]*Job{worker}, versions)[0].Held() {
+	if !WithReleaseWaits([]*Job{worker}, versions)[0].AwaitsAnyRelease() {
 		t.Error("the worker got around the step by being submitted alone")
 	}
 	web = withRelease(func(_ *Job, t *Task) { t.Release = nil })
-	if WithReleaseHolds([]*Job{worker, web}, versions)[0].Held() {
+	if WithReleaseWaits([]*Job{worker, web}, versions)[0].AwaitsAnyRelease() {
 		t.Error("the worker waits for a step that was removed")
 	}
 }

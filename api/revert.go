@@ -42,6 +42,6 @@ type JobRevert struct {
 // CanRevertTo reports whether v qualifies as the default revert target for j: it differs from j, and is stable. A job
 // that only launches runs has no deployments, so any of its versions that was allowed to run counts as stable.
 func (j *Job) CanRevertTo(v *Job) bool {
-	proven := v.Stable || (v.Launches() && !v.Held())
+	proven := v.Stable || (v.Launches() && !v.AwaitsAnyRelease())
 	return proven && v != j && !SpecEqual(v, j)
 }

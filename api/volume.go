@@ -17,7 +17,7 @@ type NodeVolume struct {
 	// State is set by the servers, from the volume's row. It is empty for a directory that no job has written to.
 	State    CopyState     `json:",omitempty"`
 	ReadOnly bool          `json:",omitempty"` // ReadOnly prevents all instances from writing to the volume.
-	Made     *VolumeOrigin `json:",omitempty"` // see IsConfigured
+	Made     *VolumeOrigin `json:",omitempty"` // who has created it; missing if the node's configuration defines it
 	// Namespaces lists the namespaces whose jobs may use the volume.
 	Namespaces NamespaceList `json:",omitempty"`
 	// System is set for system paths, such as /proc and Docker's socket. Such volumes cannot be moved.

@@ -97,7 +97,7 @@ func writerIsStopping(ctx context.Context, cluster api.Cluster, console *api.Job
 // explainConsole says how a console differs from the task's instances, and what it means for single-writer volumes.
 func explainConsole(s *cli.Session, console, parent *api.Job) {
 	o, task := console.OneOff, console.Tasks[0].Name
-	if parent.HeldBy(task) != "" {
+	if parent.AwaitedRelease(task) != "" {
 		fmt.Fprintf(s.Stderr, "Using version %d (image %s), whose release step has not succeeded\n", o.Version,
 			cli.Printable(api.ShortImage(console.Tasks[0].Image)))
 	}

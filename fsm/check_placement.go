@@ -19,7 +19,7 @@ func (s *state) checkPlacement(j *job, p *model.Placement, stops map[api.ID]bool
 	if planned == nil || planned.job.Task(p.Task) == nil {
 		return 0, reason.RejectNoTask.New(p.Version)
 	}
-	if planned.job.HeldBy(p.Task) != "" {
+	if planned.job.AwaitedRelease(p.Task) != "" {
 		return 0, reason.RejectUnreleased.New()
 	}
 	task, known := s.handles[p.Task]

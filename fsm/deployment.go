@@ -25,8 +25,8 @@ func (s *state) beginDeployment(j, before *api.Job, r registration) {
 		for i := range d.Tasks {
 			// An automatic revert needs no canaries, because it restores a stable version. A task also needs none if
 			// its instances already match j, because a release step held the previous update back.
-			heldBack := before != nil && before.Held()
-			if r.automatic || (heldBack && s.alreadyRuns(j, d.Tasks[i].Task)) {
+			waited := before != nil && before.AwaitsAnyRelease()
+			if r.automatic || (waited && s.alreadyRuns(j, d.Tasks[i].Task)) {
 				d.Tasks[i].Canaries = 0
 			}
 		}

@@ -27,7 +27,7 @@ func (b *LaunchJob) apply(s *state, who string) Result {
 	jobs.Released = row.launchedVersion()
 	if b.Dispatch != nil {
 		if jobs.Released == nil && parent.Launches() {
-			return refused(s.index, errHeld(parent))
+			return refused(s.index, errAwaitsRelease(parent))
 		}
 		if jobs.NoRoom == nil {
 			jobs.NoRoom = s.checkRoomForResults(parent)
@@ -86,7 +86,7 @@ func (s *state) dispatchJob(b *LaunchJob, parent *api.Job, jobs launch.Jobs, who
 // fix. They would block later runs, or hold on to their volumes and capacity. Runs of a parameterized job are left
 // alone, because no later run does their work.
 func (s *state) stopBrokenRuns(parent *api.Job, who string) {
-	if parent.Periodic == nil || parent.Held() {
+	if parent.Periodic == nil || parent.AwaitsAnyRelease() {
 		return
 	}
 	for _, name := range s.jobs.launches.Children(parent.Name) {

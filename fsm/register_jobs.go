@@ -85,7 +85,7 @@ func (t *tables) CheckSubmission(jobs []*api.Job) ([]*api.Job, error) {
 		}
 		pinned = append(pinned, withSecrets)
 	}
-	pinned = api.WithReleaseHolds(pinned, t.Versions)
+	pinned = api.WithReleaseWaits(pinned, t.Versions)
 	return pinned, t.CheckStoredJobs(pinned...)
 }
 

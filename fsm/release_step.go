@@ -61,23 +61,23 @@ func (s *state) releaseSucceeded(run *api.Job) {
 	}
 	s.emit(model.Event{Type: model.EventDeployment, Job: row.name, Version: run.OneOff.Version,
 		Detail: reason.ReleaseSucceeded.New(task)})
-	s.endHolds(row.current(), source.job.Task(task))
+	s.endWaits(row.current(), source.job.Task(task))
 	s.continueAfterRelease(s.jobs.get(row.name))
 }
 
-// endHolds frees the tasks that wait for the release step of t. Steps are too rare to be worth an index.
-func (s *state) endHolds(owner *api.Job, t *api.Task) {
-	var held []*job
+// endWaits frees the tasks that wait for the release step of t. Steps are too rare to be worth an index.
+func (s *state) endWaits(owner *api.Job, t *api.Task) {
+	var waiting []*job
 	s.jobs.rows.Scan(func(row *job) bool {
 		if slices.ContainsFunc(row.versions, func(v version) bool { return len(v.job.Holds) > 0 }) {
-			held = append(held, row)
+			waiting = append(waiting, row)
 		}
 		return true
 	})
-	for _, row := range held {
+	for _, row := range waiting {
 		before := row.current()
 		for i, v := range row.versions {
-			if freed := v.job.WithoutHolds(owner, t); freed != v.job {
+			if freed := v.job.AfterRelease(owner, t); freed != v.job {
 				row = s.replaceVersion(row, i, freed)
 			}
 		}
@@ -109,7 +109,7 @@ func (j *job) launchedVersion() *api.Job {
 	if j.current() == nil || !j.current().Launches() {
 		return nil
 	}
-	i := slices.IndexFunc(j.versions, func(v version) bool { return !v.job.Held() })
+	i := slices.IndexFunc(j.versions, func(v version) bool { return !v.job.AwaitsAnyRelease() })
 	if i < 0 {
 		return nil
 	}
@@ -119,7 +119,7 @@ func (j *job) launchedVersion() *api.Job {
 	return j.versions[i].job
 }
 
-func errHeld(j *api.Job) error {
+func errAwaitsRelease(j *api.Job) error {
 	h := j.Holds[0]
 	return api.Errorf(api.CodeConflict, "job %.80q cannot start until the release step of %s has succeeded. See 'cube task status %s'", j.Name, h.Step(j.Name), h.StepJob)
 }

@@ -95,8 +95,8 @@ func (s *state) checkRestartSelection(row *job, task string, slots []int) (compl
 	if len(v.job.Unreleased) > 0 {
 		return false, api.Errorf(api.CodeConflict, "the release step of job %.80q has not succeeded, so version %d cannot start. Run the task file again, or run 'cube task revert %[1]s' first", row.name, v.job.Version)
 	}
-	if v.job.Held() {
-		return false, errHeld(v.job)
+	if v.job.AwaitsAnyRelease() {
+		return false, errAwaitsRelease(v.job)
 	}
 	if !v.job.Type.Completes() && !v.job.Type.EveryNode() {
 		return false, nil

@@ -119,7 +119,7 @@ func (t *tables) neverWorked(v *api.Job) bool {
 	if v.Stable {
 		return false
 	}
-	return v.Held() || slices.ContainsFunc(t.deployments.OfJob(v.Name), failed)
+	return v.AwaitsAnyRelease() || slices.ContainsFunc(t.deployments.OfJob(v.Name), failed)
 }
 
 // changeID is equal for the versions that were made together.
@@ -267,7 +267,7 @@ func (j *RevertedJob) keepDatabases() {
 		if !mayMix(j.Current, j.Target) {
 			continue
 		}
-		if j.Current.Task(name) == nil || j.Current.HeldBy(name) != "" {
+		if j.Current.Task(name) == nil || j.Current.AwaitedRelease(name) != "" {
 			continue
 		}
 		kept := *d.Current

@@ -40,7 +40,7 @@ func (c *reconciler) instanceToDrain(r *request, s *slot) *model.AllocationRow {
 	if !s.hasSuccessor() || c.evicting(s.beside) == nil {
 		return nil
 	}
-	if outdated && !c.state.Deployment(c.job.Name).OnHold(r.task.Name) {
+	if outdated && !c.state.Deployment(c.job.Name).IsBlocked(r.task.Name) {
 		return nil
 	}
 	return s.beside
@@ -54,7 +54,7 @@ func (c *reconciler) drain(r *request, slots []slot) {
 		return
 	}
 	if !slices.ContainsFunc(slots, func(s slot) bool { return c.instanceToDrain(r, &s) != nil }) {
-		c.reportHeldUpdate(r, slots)
+		c.reportBlockedUpdate(r, slots)
 		return
 	}
 	c.result.Status = api.EvalBlocked
@@ -152,13 +152,13 @@ func (c *reconciler) movedAtOldVersion(r *request, holder, successor *model.Allo
 	if !leavesDrainingNode || c.job.Type.EveryNode() {
 		return false
 	}
-	return c.state.Deployment(c.job.Name).OnHold(r.task.Name) || c.job.WaitsForRelease(r.task.Name)
+	return c.state.Deployment(c.job.Name).IsBlocked(r.task.Name) || c.job.WaitsForRelease(r.task.Name)
 }
 
-// reportHeldUpdate reports an instance that is stuck on a draining node because the deployment is on hold and there is
-// no working version to use for its replacement.
-func (c *reconciler) reportHeldUpdate(r *request, slots []slot) {
-	if r.before != nil || !c.state.Deployment(c.job.Name).OnHold(r.task.Name) {
+// reportBlockedUpdate reports an instance that is stuck on a draining node because the deployment is blocked and there
+// is no working version to use for its replacement.
+func (c *reconciler) reportBlockedUpdate(r *request, slots []slot) {
+	if r.before != nil || !c.state.Deployment(c.job.Name).IsBlocked(r.task.Name) {
 		return
 	}
 	for i := range slots {

@@ -48,7 +48,7 @@ type loan struct {
 
 // loans returns the task's slots whose volumes a one-off job needs.
 func (c *reconciler) loans(t *api.Task) (found []loan) {
-	if len(t.Mounts()) == 0 && !c.job.Held() {
+	if len(t.Mounts()) == 0 && !c.job.AwaitsAnyRelease() {
 		return nil
 	}
 	for _, run := range c.state.OneOffs(c.job.Name) {
@@ -126,7 +126,7 @@ func keepEmpty(slots []slot, loans []loan) {
 
 // awaitRelease returns a task's wait for a release step. It is the zero value if there is nothing to wait for.
 func (c *reconciler) awaitRelease(task string) wait {
-	owner := c.job.HeldBy(task)
+	owner := c.job.AwaitedRelease(task)
 	switch {
 	case owner == "":
 		return wait{}

@@ -62,17 +62,17 @@ func (c *reconciler) replace(x replacement) bool {
 // a deployment is on hold, instances of the old version keep running.
 func (c *reconciler) finish(t *api.Task, slots []slot) {
 	d := c.state.Deployment(c.job.Name)
-	held := d.OnHold(t.Name)
+	blocked := d.IsBlocked(t.Name)
 	for i := range slots {
 		s := &slots[i]
-		updateHeld := held && s.isUpdating()
+		updateBlocked := blocked && s.isUpdating()
 		if s.next == slotHealthy && s.isUpdating() && c.keepsForTrial(t, slots, s) {
 			continue
 		}
 		switch {
-		case s.next == slotHealthy && !updateHeld:
+		case s.next == slotHealthy && !updateBlocked:
 			c.takeOver(s)
-		case updateHeld && failed(d):
+		case updateBlocked && failed(d):
 			c.abandon(s, d.Change())
 		}
 	}
@@ -207,7 +207,7 @@ func (c *reconciler) replaceInOrder(r *request, slots []slot, next []int) {
 
 // freesRoomSoon reports whether one of the task's slots has two instances, one of which is stopping or about to stop.
 func (c *reconciler) freesRoomSoon(t *api.Task) bool {
-	held := c.state.Deployment(c.job.Name).OnHold(t.Name)
+	blocked := c.state.Deployment(c.job.Name).IsBlocked(t.Name)
 	for _, rows := range c.heldSlots(t) {
 		in := c.occupants(rows)
 		if in.holder == nil || in.holder.Disconnected {
@@ -217,7 +217,7 @@ func (c *reconciler) freesRoomSoon(t *api.Task) bool {
 			return true
 		}
 		successorHealthy := in.successor != nil && in.successor.Health == api.HealthHealthy
-		if successorHealthy && !held {
+		if successorHealthy && !blocked {
 			return true
 		}
 	}
@@ -273,7 +273,7 @@ func (c *reconciler) optionalHolders(r *request) (holders map[int][]*model.Alloc
 		}
 	}
 	for _, t := range c.job.Tasks {
-		if t.Name == r.task.Name || d.OnHold(t.Name) {
+		if t.Name == r.task.Name || d.IsBlocked(t.Name) {
 			continue
 		}
 		if t.Update.Order != api.OrderAuto || t.StopsFirst(c.job.Type) != "" {

@@ -226,7 +226,7 @@ func (c *reconciler) mustWait(r *request, s *slot) bool {
 	if !r.waits {
 		return false
 	}
-	if c.job.HeldBy(r.task.Name) != "" {
+	if c.job.AwaitedRelease(r.task.Name) != "" {
 		return true
 	}
 	// Only 'cube scale' adds slots during a release step. If the run doesn't change the task, they needn't wait.

@@ -103,7 +103,7 @@ func (c *reconciler) stopRemoved() {
 // outlastsRelease reports whether an instance of a removed task keeps serving until a pending release step succeeds. An
 // instance that holds something exclusive, such as a volume, stops at once. The new version may need that volume.
 func (c *reconciler) outlastsRelease(old *model.AllocationRow) bool {
-	if !c.job.Held() {
+	if !c.job.AwaitsAnyRelease() {
 		return false
 	}
 	j := c.state.JobVersion(old.Job, old.Version)

@@ -338,7 +338,7 @@ const maxReservedSlots = api.MaxJobTasks
 
 func (c *reconciler) reserveSlots(t *api.Task, slots, node int) {
 	active := func(run model.OneOffRun) bool { return run.Active && run.Job.Rehearsal() == nil }
-	if c.job.Held() || slices.ContainsFunc(c.state.OneOffs(c.job.Name), active) {
+	if c.job.AwaitsAnyRelease() || slices.ContainsFunc(c.state.OneOffs(c.job.Name), active) {
 		return // A reservation would keep the job's own release step from its volumes.
 	}
 	room := api.Reservation{Node: c.view.nodes[node].ID, Resources: t.Reserved()}

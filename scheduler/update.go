@@ -296,8 +296,8 @@ func (c *reconciler) previousRequest(r *request) *request {
 	d := c.state.Deployment(c.job.Name)
 	// A migration can take long, and the old version has to keep serving until then.
 	migrating := d != nil && d.Before != 0 && c.job.WaitsForRelease(r.task.Name)
-	held := d.OnHold(r.task.Name) || migrating
-	if !held || d.Automatic {
+	blocked := d.IsBlocked(r.task.Name) || migrating
+	if !blocked || d.Automatic {
 		return nil
 	}
 	failed := map[uint64]bool{} // for each older version, whether one of its instances failed

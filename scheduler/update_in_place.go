@@ -50,7 +50,7 @@ func (c *reconciler) unchanged(r *request, row *model.AllocationRow) bool {
 		}
 		r.unchanged[row.Version] = same
 	}
-	return same && c.job.HeldBy(row.Task) == "" && !c.job.Renews(row.Task, row.Slot, row.Version)
+	return same && c.job.AwaitedRelease(row.Task) == "" && !c.job.Renews(row.Task, row.Slot, row.Version)
 }
 
 // A reload is an in-place update that changes the files of a running instance (see api.NeedsReload). The instance is
@@ -77,7 +77,7 @@ func (c *reconciler) defersReload(r *request, row *model.AllocationRow) bool {
 	if c.options.ReloadAtOnce || !c.needsReload(r, row) {
 		return false
 	}
-	return !row.Disconnected || c.state.Deployment(c.job.Name).OnHold(r.task.Name)
+	return !row.Disconnected || c.state.Deployment(c.job.Name).IsBlocked(r.task.Name)
 }
 
 // reload reloads the instances in the given slots. It returns the slots whose instances must be replaced instead.

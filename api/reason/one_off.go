@@ -19,7 +19,7 @@ const (
 	ReleaseReadOnly    = Args1[string]("release-read-only")           // volume
 	ReleaseWillRun     = Plain("release-will-run")
 	LaunchWillWait     = Args1[string]("launch-will-wait")          // task
-	ReleaseWillHold    = Args1[string]("release-will-hold")         // task
+	ReleaseWillWait    = Args1[string]("release-will-hold")         // task
 	ReleaseWillStop    = Args1[string]("release-will-stop")         // volume
 	VolumesLent        = Args2[string, string]("volumes-lent")      // instance, one-off job
 	VolumesKept        = Args2[string, string]("volumes-kept")      // instance, one-off job

@@ -332,9 +332,9 @@ func DeploymentProblem(d *model.Deployment) api.Problem {
 		"All canaries are healthy", "To update the other instances, run "+command("promote")+".")
 }
 
-// HeldProblem describes a job that can't run its version, because the release step of another job has failed. launched
-// is the version that its runs use instead, or nil.
-func HeldProblem(j *api.Job, w model.ReleaseWait, launched *api.Job) api.Problem {
+// AwaitedReleaseProblem describes a job that can't run its version, because the release step of another job has failed.
+// launched is the version that its runs use instead, or nil.
+func AwaitedReleaseProblem(j *api.Job, w model.ReleaseWait, launched *api.Job) api.Problem {
 	reason := fmt.Sprintf("It has the same code as %s, whose release step has not succeeded", w.Step)
 	if launched != nil {
 		reason += fmt.Sprintf(". Its runs use version %d", launched.Version)

@@ -19,7 +19,7 @@ var oneOffTexts = map[reason.Kind]string{
 	reason.ReleaseReadOnly:    "volume {1} is read-only for the release step, because the instance writes to it. To stop the instance and write instead, add volumes = [\"{1}\"] to the release block",
 	reason.ReleaseWillRun:     "The release step runs first",
 	reason.LaunchWillWait:     "this version only runs after the release step of {1}, which has the same code",
-	reason.ReleaseWillHold:    "It waits for the release step of {1}, which has the same code",
+	reason.ReleaseWillWait:    "It waits for the release step of {1}, which has the same code",
 	reason.ReleaseWillStop:    "expect downtime, because it writes to volume {1} in place of the instance",
 	reason.VolumesLent:        "{1} stays stopped while {2} writes to its volumes",
 	reason.VolumesKept:        "{1} is not stopped, because {2} could not start in its place. For the reasons, run 'cube task explain {2}'",

@@ -31,7 +31,7 @@ type runCondition struct {
 
 	completeAtFirst bool // the job was already complete when it was first read
 	readyAtFirst    bool // likewise, it was already ready
-	wasHeld         bool // the job has waited for another task's release step
+	hasWaited       bool // the job has waited for another task's release step
 	// earlierRestarts holds, by instance ID, the restarts from before this version's deployment.
 	earlierRestarts map[string]int
 	earlierRuns     map[string]uint32 // see runsBeforeSubmission
@@ -55,7 +55,7 @@ func (c *runCondition) observe(status *api.JobStatus, err error) {
 		c.earlierRuns = c.runsBeforeSubmission(status)
 	}
 	c.status = status
-	c.wasHeld = c.wasHeld || len(status.Job.Holds) > 0
+	c.hasWaited = c.hasWaited || len(status.Job.Holds) > 0
 }
 
 // restartsBeforeDeployment returns the restart counts of the instances that are older than the job's deployment.
@@ -174,7 +174,7 @@ func (c *runCondition) noChanges() string {
 // outlastsTimeout reports whether only an explicit -timeout ends the wait. A deployment and a release step have their
 // own deadlines, and a batch job takes as long as it takes.
 func (c *runCondition) outlastsTimeout() bool {
-	if c.deploying() || c.wasHeld {
+	if c.deploying() || c.hasWaited {
 		return true
 	}
 	job, summary := c.status.Job, &c.status.Summary

@@ -74,7 +74,7 @@ func (t *Table) Launch(o *Request, parent *api.Job, jobs Jobs, now time.Time) (u
 		note = reason.NoLeader.New()
 	case t.Count(parent.Name, Active) >= api.MaxUnfinished:
 		note = reason.TooManyLaunches.New(api.MaxUnfinished)
-	case parent.Held() && jobs.Released == nil:
+	case parent.AwaitsAnyRelease() && jobs.Released == nil:
 		note = reason.NotReleased.New(parent.Holds[0].Step(parent.Name))
 	case jobs.Unplaced != "":
 		note = reason.RunNotPlaced.New(jobs.Unplaced)

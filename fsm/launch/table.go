@@ -159,7 +159,7 @@ func (t *Table) Parents(keep int) (out []string) {
 
 // childOf builds a child job from parent.
 func (jobs Jobs) childOf(parent *api.Job, name string, origin api.Reason) *api.Job {
-	if parent.Held() {
+	if parent.AwaitsAnyRelease() {
 		secrets := api.SecretVersions{} // Only the code is held back.
 		maps.Copy(secrets, jobs.Released.SecretVersions())
 		maps.Copy(secrets, parent.SecretVersions())

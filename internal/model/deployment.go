@@ -71,9 +71,9 @@ func (d *Deployment) Change() api.Reason {
 	return reason.Deployment.New(d.Version, string(change))
 }
 
-// OnHold reports whether the task's rollout is blocked, either because its canaries have not been promoted or because
-// the deployment is paused or has failed. It returns false if d is nil.
-func (d *Deployment) OnHold(task string) bool {
+// IsBlocked reports whether the task's rollout is blocked, either because its canaries have not been promoted or
+// because the deployment is paused or has failed. It returns false if d is nil.
+func (d *Deployment) IsBlocked(task string) bool {
 	if d == nil {
 		return false
 	}
@@ -138,7 +138,7 @@ const (
 // deployment of j, or nil.
 func RetriesRelease(j *api.Job, next *api.Job, d *Deployment) bool {
 	failed := d != nil && d.Status == api.DeploymentFailed
-	return !slices.Equal(j.Holds, next.Holds) || (j.Held() && failed)
+	return !slices.Equal(j.Holds, next.Holds) || (j.AwaitsAnyRelease() && failed)
 }
 
 // ReleaseWait describes a job's wait for the release step of another job. The zero value means that there is none.

@@ -54,17 +54,18 @@ type Waits struct {
 // misses its task's healthy_deadline. That deadline is measured from when the instance was placed, its first start last
 // advanced, or the deployment was resumed. A deployment also fails if it makes no progress within progress_deadline, if
 // a task times out waiting for a dependency (depends_on), or if the deployment is not promoted or resumed within
-// api.MaxHold. Progress is one more healthy instance, a start that advances, or an old instance that is stopping. It
-// succeeds once every slot has one healthy instance of the target version and no other instance that should keep
-// running. A completed slot counts as healthy, and nothing else does if other tasks wait for the completion.
+// api.MaxDeploymentWait. Progress is one more healthy instance, a start that advances, or an old instance that is
+// stopping. It succeeds once every slot has one healthy instance of the target version and no other instance that
+// should keep running. A completed slot counts as healthy, and nothing else does if other tasks wait for the
+// completion.
 //
-// The deadlines don't run while only a node's outage holds the deployment up, for at most api.MaxHold.
+// The deadlines don't run while only a node's outage holds the deployment up, for at most api.MaxDeploymentWait.
 //
 // With auto_revert, an instance that keeps crashing also fails it. Before all that, the release steps must succeed.
 func Assess(d *model.Deployment, job *api.Job, rows iter.Seq[model.AllocationRow], now time.Time, w Waits) Outcome {
 	j := assessment{d: d, job: job, now: now, tasks: map[string]*count{}, ahead: w.Ahead}
 	j.evaluating = w.Evaluating
-	j.outage = w.Outage && now.Before(d.CreatedAt.Add(api.MaxHold))
+	j.outage = w.Outage && now.Before(d.CreatedAt.Add(api.MaxDeploymentWait))
 	for _, t := range job.Tasks {
 		c := &count{task: t, healthy: make([]bool, t.Count), running: make([]bool, t.Count),
 			extra: make([]bool, t.Count), kept: make([]bool, t.Count)}
@@ -236,7 +237,7 @@ func (c *count) allowance(row *model.AllocationRow) time.Duration {
 	case row.Phase != api.PhaseRunning:
 		return 0
 	case c.mustComplete:
-		return api.MaxHold
+		return api.MaxDeploymentWait
 	case row.Health == api.HealthUnknown && row.Failure == model.FailureNone:
 		return c.task.CheckAllowance()
 	}
@@ -327,7 +328,7 @@ func (j *assessment) blockedByOutage(row *model.AllocationRow) bool {
 		return false
 	}
 	done := row.Version == j.d.Version && row.Live() && row.Proven()
-	return !done && j.now.Before(j.d.CreatedAt.Add(api.MaxHold))
+	return !done && j.now.Before(j.d.CreatedAt.Add(api.MaxDeploymentWait))
 }
 
 // waitsOnlyForOutage reports whether the deployment only waits for an outage to end. Instances on working nodes
@@ -340,7 +341,7 @@ func (j *assessment) waitsOnlyForOutage(s sum) bool {
 // awaitRecovery keeps extending the deadlines, so that the instances have most of their time when the outage ends.
 func (j *assessment) awaitRecovery(v *Outcome, progress api.Reason) {
 	v.Reason = progress
-	v.Deadline = j.d.CreatedAt.Add(api.MaxHold)
+	v.Deadline = j.d.CreatedAt.Add(api.MaxDeploymentWait)
 	for _, t := range j.job.Tasks {
 		spare := t.Update.HealthyDeadline - t.Update.MinHealthyTime
 		j.extendAt = api.Earliest(j.extendAt, j.d.Since.Add(max(spare/maxExtensions, time.Second)))
@@ -444,7 +445,7 @@ func (j *assessment) sum() sum {
 		c := j.tasks[t.Name]
 		s.healthy += c.Healthy
 		s.desired += c.Desired
-		if !c.complete() || j.job.HeldBy(t.Name) != "" {
+		if !c.complete() || j.job.AwaitedRelease(t.Name) != "" {
 			s.complete = false
 			if s.deadline == 0 || t.Update.ProgressDeadline < s.deadline {
 				s.deadline = t.Update.ProgressDeadline
@@ -485,7 +486,7 @@ func (j *assessment) outcome() Outcome {
 	storeAt := j.d.ProgressAt.Add(s.deadline / maxProgressWrites)
 	switch {
 	case j.d.Status == api.DeploymentPaused:
-		wait(j.d.ModifiedAt.Add(api.MaxHold), reason.PausedTooLong.New(api.MaxHold),
+		wait(j.d.ModifiedAt.Add(api.MaxDeploymentWait), reason.PausedTooLong.New(api.MaxDeploymentWait),
 			cmp.Or(j.d.Reason, reason.Paused.New()))
 	case s.complete && !s.unpromoted:
 		v.Step, v.Reason = model.StepSucceed, progress
@@ -507,7 +508,7 @@ func (j *assessment) outcome() Outcome {
 			// deadline.
 			meanwhile = reason.Join(reason.CanaryReplaced.New(), progress)
 		}
-		wait(j.d.ProgressAt.Add(api.MaxHold), reason.NotPromoted.New(api.MaxHold),
+		wait(j.d.ProgressAt.Add(api.MaxDeploymentWait), reason.NotPromoted.New(api.MaxDeploymentWait),
 			meanwhile)
 	default:
 		v.Reason = progress

@@ -36,7 +36,7 @@ func TestCanaryMovesWhileItWaits(t *testing.T) {
 			time.Hour, ""},
 		{"the next one is never healthy", 1, []model.AllocationRow{row(3, 2, time.Hour, api.DesiredRun,
 			api.HealthUnknown)}, time.Hour + task.Update.HealthyDeadline, model.StepFail},
-		{"none comes for a day", 1, nil, api.MaxHold, model.StepFail},
+		{"none comes for a day", 1, nil, api.MaxDeploymentWait, model.StepFail},
 		{"there never was a healthy one", 0, nil, time.Hour, model.StepFail},
 	} {
 		d := &model.Deployment{Job: "web", Version: 2, Status: api.DeploymentRunning, Since: start, ProgressAt: start,

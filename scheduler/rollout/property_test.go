@@ -274,7 +274,7 @@ func TestDeployments(t *testing.T) {
 			c.lead()
 		}
 		c.calm(30, time.Minute)
-		c.calm(int(api.MaxHold/time.Hour)+1, time.Hour) // deployments that wait for a user eventually time out
+		c.calm(int(api.MaxDeploymentWait/time.Hour)+1, time.Hour) // Deployments that wait for a user time out.
 		c.calm(30, time.Minute)
 		d := c.m.Snapshot().Deployment("web")
 		if d == nil || d.Status.Active() {

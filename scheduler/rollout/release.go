@@ -109,7 +109,7 @@ func (j *assessment) awaitRelease(v *Outcome, progressDeadline time.Duration) {
 	case j.outage:
 		// Don't use StepExtend here. It would make checkReleases ignore a later failure of this release step, and the
 		// step would run twice.
-		v.Deadline = j.d.CreatedAt.Add(api.MaxHold)
+		v.Deadline = j.d.CreatedAt.Add(api.MaxDeploymentWait)
 		if j.now.Sub(j.d.ProgressAt) >= max(progressDeadline/maxExtensions, time.Second) {
 			v.Step = model.StepProgress
 		}

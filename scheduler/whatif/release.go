@@ -30,7 +30,7 @@ func (u *rollingUpdate) releaseNext(plan *model.Plan, o scheduler.Options) bool 
 	}
 	changed := false
 	for _, name := range u.names {
-		if job := *u.Job(name); job.Held() {
+		if job := *u.Job(name); job.AwaitsAnyRelease() {
 			job.Holds, job.KeptCounts = nil, nil
 			u.jobs[name] = &job
 			changed = true

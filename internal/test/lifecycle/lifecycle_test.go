@@ -61,7 +61,7 @@ func (w *world) converge() {
 	w.retire()
 	w.runWithoutFaults(30, time.Minute)
 	// Run until open deployments have timed out and drains have reached their deadlines.
-	w.runWithoutFaults(int(api.MaxHold/time.Hour)+1, time.Hour)
+	w.runWithoutFaults(int(api.MaxDeploymentWait/time.Hour)+1, time.Hour)
 	w.runWithoutFaults(30, time.Minute)
 	w.checkNotStuck()
 	w.finish()

@@ -43,7 +43,7 @@ func (c *HostCheck) CurrentVersion(name string) error {
 	if j == nil {
 		return nil
 	}
-	if launched := c.snapshot().LaunchedVersion(name); launched != nil && j.Held() {
+	if launched := c.snapshot().LaunchedVersion(name); launched != nil && j.AwaitsAnyRelease() {
 		if err := c.Tasks(j, j.Tasks...); err != nil {
 			return err
 		}

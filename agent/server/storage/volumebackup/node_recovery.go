@@ -64,7 +64,7 @@ func (s *Service) PlanNodeRecovery(ctx context.Context, node string) (*api.NodeR
 				api.RecoveryStep{Action: api.RecoverEmpty, Volume: b.Source, Job: b.Job, Instance: b.Instance()})
 		}
 	}
-	r.holdReleases()
+	r.blockUselessReleases()
 	// A restore marks the node as down, but a release has to wait for that.
 	restores := slices.ContainsFunc(r.plan.Steps, func(s api.RecoveryStep) bool { return s.To != "" })
 	seemsUp := r.node != nil && r.node.Status != api.NodeDown
@@ -74,9 +74,9 @@ func (s *Service) PlanNodeRecovery(ctx context.Context, node string) (*api.NodeR
 	return &r.plan, s.replica.VerifyLeadership(ctx, l)
 }
 
-// holdReleases blocks the releases that would start nothing, because the instance still waits for another volume. If
-// the machine returned, their data would have been given up in vain.
-func (r *nodeRecovery) holdReleases() {
+// blockUselessReleases blocks the releases that would start nothing, because the instance still waits for another
+// volume. If the machine returned, their data would have been given up in vain.
+func (r *nodeRecovery) blockUselessReleases() {
 	for _, blocker := range slices.Clone(r.plan.Steps) {
 		if blocker.Action != api.RecoverBlocked {
 			continue

@@ -130,7 +130,7 @@ func (d *Loop) due(s *fsm.Snapshot, row *model.Deployment, last deploymentCheck,
 	switch {
 	case last.row != row.ModifyIndex, last.job != job.ModifyIndex, last.worsened != worsened, !now.Before(last.next):
 		return true
-	case last.awaitsDependent, job.Held(), last.outage != unplacedByOutage(s, row.Job):
+	case last.awaitsDependent, job.AwaitsAnyRelease(), last.outage != unplacedByOutage(s, row.Job):
 		return true
 	case healthy >= desired && placed >= desired: // the deployment may be complete
 		return true

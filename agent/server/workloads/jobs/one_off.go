@@ -75,8 +75,8 @@ func forecastReleases(f *api.Forecast, snapshot *fsm.Snapshot, jobs []*api.Job) 
 		for k := range f.Jobs[i].Tasks {
 			task := &f.Jobs[i].Tasks[k]
 			if !slices.Contains(pending, task.Task) {
-				if step := j.HeldBy(task.Task); step != "" {
-					task.RawRelease = reason.ReleaseWillHold.New(step)
+				if step := j.AwaitedRelease(task.Task); step != "" {
+					task.RawRelease = reason.ReleaseWillWait.New(step)
 				}
 				continue
 			}

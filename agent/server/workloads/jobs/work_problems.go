@@ -15,7 +15,7 @@ import (
 // important comes first.
 func workProblems(s *fsm.Snapshot, j *api.Job, summary *api.JobSummary, now time.Time) (found []api.Problem) {
 	if w := s.ReleaseWait(j); w.Failed {
-		found = append(found, wording.HeldProblem(j, w, s.LaunchedVersion(j.Name)))
+		found = append(found, wording.AwaitedReleaseProblem(j, w, s.LaunchedVersion(j.Name)))
 	}
 	if p, ok := scheduleProblem(s, j, summary, now); ok {
 		p.ID = "schedule/" + j.Name

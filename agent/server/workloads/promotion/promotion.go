@@ -84,7 +84,7 @@ func (p *Promotion) promoteJob(j *api.Job, name string) error {
 }
 
 func (p *Promotion) rolledOut(j *api.Job) bool {
-	if j.Held() || p.snapshot.Summary(j.Name).Status == api.JobFailed {
+	if j.AwaitsAnyRelease() || p.snapshot.Summary(j.Name).Status == api.JobFailed {
 		return false
 	}
 	d := p.snapshot.Deployment(j.Name)

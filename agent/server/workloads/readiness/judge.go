@@ -95,7 +95,7 @@ func (j *judge) judgeHalted() (api.ReadinessState, string) {
 	d := j.deployment
 	state, summary := j.judgeByInstances()
 	switch {
-	case state == api.ReadinessReady && !j.Job.Held() && j.Summary.Status != api.JobUpdateFailed:
+	case state == api.ReadinessReady && !j.Job.AwaitsAnyRelease() && j.Summary.Status != api.JobUpdateFailed:
 		return state, summary + j.deploymentNote()
 	case d.Status == api.DeploymentPaused:
 		j.out.Needs = api.DeploymentResume

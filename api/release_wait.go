@@ -7,7 +7,7 @@ import (
 )
 
 // ReleaseHold keeps a task from running a version until another task's release step has succeeded. Both tasks come from
-// one file and have the same code, so neither may meet the old schema.
+// one file and have the same code, so neither may meet the old schema. Its name is part of the API.
 type ReleaseHold struct {
 	Task     string // the task that waits
 	StepJob  string // the job that has the step; it may be the task's own
@@ -54,8 +54,9 @@ func (h ReleaseHold) Step(job string) string {
 	return ShortName(h.StepJob) + "/" + h.StepTask
 }
 
-// HeldBy names the task whose release step must succeed before the given task may run this version, or returns "".
-func (j *Job) HeldBy(task string) string {
+// AwaitedRelease names the task whose release step must succeed before the given task may run this version, or
+// returns "".
+func (j *Job) AwaitedRelease(task string) string {
 	if j.AwaitsRelease(task) {
 		return task
 	}
@@ -67,13 +68,13 @@ func (j *Job) HeldBy(task string) string {
 	return ""
 }
 
-// Held reports whether any task waits for a release step.
-func (j *Job) Held() bool { return len(j.Unreleased)+len(j.Holds) > 0 }
+// AwaitsAnyRelease reports whether any task waits for a release step.
+func (j *Job) AwaitsAnyRelease() bool { return len(j.Unreleased)+len(j.Holds) > 0 }
 
-// WaitsForRelease reports whether the task or one of its dependencies is held by a release step.
+// WaitsForRelease reports whether the task or one of its dependencies waits for a release step.
 func (j *Job) WaitsForRelease(task string) bool {
-	return j.Held() && slices.ContainsFunc(j.WithDependencies(task), func(name string) bool {
-		return j.HeldBy(name) != ""
+	return j.AwaitsAnyRelease() && slices.ContainsFunc(j.WithDependencies(task), func(name string) bool {
+		return j.AwaitedRelease(name) != ""
 	})
 }
 
@@ -107,7 +108,7 @@ func (j *Job) dropKeptCounts(matches func(task string) bool) {
 
 func (j *Job) isReleased(task string) bool { return !j.WaitsForRelease(task) }
 
-// MaxReleaseSteps limits the release blocks in a submission, because each can hold every other task.
+// MaxReleaseSteps limits the release blocks in a submission, because every other task may wait for each.
 const MaxReleaseSteps = 100
 
 // CheckReleaseSteps enforces MaxReleaseSteps.
@@ -126,11 +127,11 @@ func CheckReleaseSteps(jobs []*Job) error {
 	return nil
 }
 
-// WithReleaseHolds returns copies of the jobs of one submission, with their Unreleased and Holds. The function
+// WithReleaseWaits returns copies of the jobs of one submission, with their Unreleased and Holds. The function
 // versions returns a job's stored versions, newest first.
 //
 // A task doesn't wait for code that it may already run. Nor does it wait if one of its job's steps depends on it.
-func WithReleaseHolds(jobs []*Job, versions func(job string) []*Job) []*Job {
+func WithReleaseWaits(jobs []*Job, versions func(job string) []*Job) []*Job {
 	var steps []ReleaseHold
 	needed := map[*Job][]string{}
 	out := make([]*Job, len(jobs))
@@ -150,7 +151,7 @@ func WithReleaseHolds(jobs []*Job, versions func(job string) []*Job) []*Job {
 		all := withEarlierSteps(steps, j, jobs, versions)
 		for _, t := range j.Tasks {
 			if len(all) > 0 && !slices.Contains(needed[j], t.Name) {
-				out[i].Holds = append(out[i].Holds, j.holdsOf(t, all, versions(j.Name))...)
+				out[i].Holds = append(out[i].Holds, j.waitsOf(t, all, versions(j.Name))...)
 			}
 		}
 	}
@@ -186,10 +187,10 @@ func withEarlierSteps(steps []ReleaseHold, j *Job, submitted []*Job, versions fu
 	return steps
 }
 
-// holdsOf returns those of the steps whose code is new to t, compared with its latest version that was allowed to run.
-func (j *Job) holdsOf(t *Task, steps []ReleaseHold, earlier []*Job) (holds []ReleaseHold) {
+// waitsOf returns those of the steps whose code is new to t, compared with its latest version that was allowed to run.
+func (j *Job) waitsOf(t *Task, steps []ReleaseHold, earlier []*Job) (waits []ReleaseHold) {
 	var had []string
-	if i := slices.IndexFunc(earlier, func(v *Job) bool { return v.HeldBy(t.Name) == "" }); i >= 0 {
+	if i := slices.IndexFunc(earlier, func(v *Job) bool { return v.AwaitedRelease(t.Name) == "" }); i >= 0 {
 		had = earlier[i].Task(t.Name).allCode()
 	}
 	has := t.allCode()
@@ -201,10 +202,10 @@ func (j *Job) holdsOf(t *Task, steps []ReleaseHold, earlier []*Job) (holds []Rel
 		}
 		if NamespaceOf(h.StepJob) == j.Namespace() {
 			h.Task = t.Name
-			holds = append(holds, h)
+			waits = append(waits, h)
 		}
 	}
-	return holds
+	return waits
 }
 
 // PendingIn reports whether a version of the step's job has yet to run the step for this code. owner may be nil.
@@ -212,14 +213,14 @@ func (h ReleaseHold) PendingIn(owner *Job) bool {
 	return owner != nil && owner.AwaitsRelease(h.StepTask) && slices.Contains(owner.Task(h.StepTask).Code(), h.Code)
 }
 
-// WithoutHolds returns j as it is after the release step of t has succeeded. owner is the current version of t's job.
-// The result is j itself if that step holds nothing.
-func (j *Job) WithoutHolds(owner *Job, t *Task) *Job {
+// AfterRelease returns j as it is after the release step of t has succeeded. owner is the current version of t's job.
+// The result is j itself if nothing waits for that step.
+func (j *Job) AfterRelease(owner *Job, t *Task) *Job {
 	ends := func(h ReleaseHold) bool {
 		if h.StepJob != owner.Name || h.StepTask != t.Name {
 			return false
 		}
-		// The hold may still be pending, because a newer version may have changed the step.
+		// The wait may still be pending, because a newer version may have changed the step.
 		return slices.Contains(t.Code(), h.Code) && !h.PendingIn(owner)
 	}
 	if !slices.ContainsFunc(j.Holds, ends) {
