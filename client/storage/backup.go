@@ -43,7 +43,7 @@ func (s *Service) BackUpVolume(ctx context.Context, o rpc.BackupOrder, repositor
 	count := s.cfg.Volumes.CountBackup(v.Name, o.MinCount)
 	s.registerVolumes()
 	b := volumestore.Backup{Order: o, Count: count, Repository: s.repository(repository, o.Password),
-		Progress: pause.Progress, Spool: s.cfg.Volumes.SpoolPath(o.Volume)}
+		Progress: pause.Progress, Store: s.cfg.Volumes}
 	if len(o.Policy.Command) > 0 {
 		return s.backUpDump(ctx, b)
 	}

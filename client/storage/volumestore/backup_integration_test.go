@@ -30,7 +30,7 @@ func TestBackupWithRestic(t *testing.T) {
 	store := backup.NewDirectory(stored)
 	owner := restic.Repository{Handler: backup.RepositoryHandler(store, "r", backup.FullAccess), Password: "secret"}
 	noError(t, owner.Init(ctx), owner.Init(ctx))
-	b := Backup{Repository: owner, Progress: func(api.VolumeBackupProgress) {}}
+	b := Backup{Store: s.Store, Repository: owner, Progress: func(api.VolumeBackupProgress) {}}
 
 	// Only the first write to a mapped page changes the file's times.
 	file, err := os.OpenFile(s.data+"/a", os.O_RDWR, 0)
@@ -108,8 +108,9 @@ func TestBackupWithRestic(t *testing.T) {
 func TestRestoreKeepsFilesSparseIfResticCan(t *testing.T) {
 	const size = 32 << 20
 	ctx, from, to := t.Context(), t.TempDir(), t.TempDir()
-	b := Backup{Progress: func(api.VolumeBackupProgress) {}, Repository: restic.Repository{Password: "secret",
-		Handler: backup.RepositoryHandler(backup.NewDirectory(t.TempDir()), "r", backup.FullAccess)}}
+	handler := backup.RepositoryHandler(backup.NewDirectory(t.TempDir()), "r", backup.FullAccess)
+	b := Backup{Store: New(t.TempDir(), nil, nil), Progress: func(api.VolumeBackupProgress) {},
+		Repository: restic.Repository{Password: "secret", Handler: handler}}
 	b.Order.Policy.NoPause = true
 	noError(t, b.Repository.Init(ctx), os.WriteFile(from+"/disk", []byte("a"), 0o600), os.Truncate(from+"/disk", size))
 	result, err := b.Files(ctx, from, nil)

@@ -3,7 +3,6 @@ package volumestore
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -18,6 +17,9 @@ import (
 
 // clockTick is twice the longest time for which the kernel gives out the same timestamp.
 const clockTick = 20 * time.Millisecond
+
+// secondsTick takes its place on a file system that only stores seconds.
+const secondsTick = 2 * time.Second
 
 var errUnreliableTimes = errors.New("the file times don't show all changes")
 
@@ -59,7 +61,7 @@ func touchChanged(ctx context.Context, dir string, from, to time.Time) error {
 		changed := time.Unix(stat.Ctim.Unix())
 		tick := clockTick
 		if stat.Ctim.Nsec == 0 {
-			tick = 2 * time.Second // the file system only stores seconds
+			tick = secondsTick
 		}
 		flushed := stat.Dev == root.Dev && changed.Add(tick).Before(from)
 		outsidePeriod := flushed || changed.After(to)
@@ -75,13 +77,27 @@ func touchChanged(ctx context.Context, dir string, from, to time.Time) error {
 	})
 }
 
-// checkUnchanged returns an error if a file has changed since the writers were paused. That takes a writer that the
-// node doesn't control, such as a program on the host or on another machine.
-func checkUnchanged(ctx context.Context, dir string, since time.Time) error {
-	return dirtree.Walk(ctx, dir, func(_ int, name string, stat *unix.Stat_t) error {
-		if changed := time.Unix(stat.Ctim.Unix()); changed.After(since) && !changed.After(time.Now()) {
-			return fmt.Errorf("%.200q changed while the task was paused: stop the other program that writes to the volume, or set command or pause = false", name)
+// nextTick waits for the clock that stamps files, and returns its new time. All earlier changes have an earlier time,
+// and no later change has.
+func nextTick() time.Time {
+	var now, tick unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_REALTIME, &now) // Linux has both clocks.
+	for range clockTick / time.Millisecond {
+		_ = unix.ClockGettime(unix.CLOCK_REALTIME_COARSE, &tick)
+		if tick.Nano() > now.Nano() {
+			break
 		}
-		return nil
-	})
+		_ = unix.Nanosleep(&unix.Timespec{Nsec: 1e6}, nil)
+	}
+	return time.Unix(tick.Unix())
+}
+
+// isSettled reports whether a file's times will show its next change. The given device was flushed after the tick.
+func isSettled(stat *unix.Stat_t, device uint64, tick time.Time) bool {
+	changed := time.Unix(stat.Ctim.Unix())
+	if stat.Ctim.Nsec == 0 {
+		changed = changed.Add(secondsTick)
+	}
+	setBack := changed.After(tick.Add(baselineLife)) // The clock won't reach that time while it matters.
+	return uint64(stat.Dev) == device && (changed.Before(tick) || setBack)
 }

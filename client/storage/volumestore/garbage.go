@@ -40,18 +40,33 @@ func (s *Store) throwAway(volume, path string) error {
 	return nil
 }
 
-// deleteGarbage deletes the garbage whose name has the prefix. The caller must not have locked s.mu.
-func (s *Store) deleteGarbage(ctx context.Context, prefix string) (problems error) {
-	entries, _ := os.ReadDir(s.dir) // missing until the first volume is created
-	for _, e := range entries {
-		if !strings.HasPrefix(e.Name(), prefix) {
-			continue
-		}
-		if err := s.deleting.Wait(ctx, e.Name(), share.Each(1)); err != nil {
-			return err
-		}
-		problems = errors.Join(problems, dirtree.Remove(s.path(e.Name())))
-		s.deleting.Release(e.Name(), 1)
+// deleteGarbage returns once a volume's garbage is gone. The caller must not have locked s.mu.
+func (s *Store) deleteGarbage(volume string) (problems error) {
+	for _, name := range s.listGarbage(garbageOf(volume)) {
+		_ = s.deleting.Wait(context.Background(), name, share.Each(1)) // It only fails with its context.
+		problems = errors.Join(problems, dirtree.Remove(s.path(name)))
+		s.deleting.Release(name, 1)
 	}
 	return problems
+}
+
+// sweepGarbage deletes all garbage that nobody else has taken.
+func (s *Store) sweepGarbage() (problems error) {
+	for _, name := range s.listGarbage(garbagePrefix) {
+		if s.deleting.Take(name, 1, share.Each(1)) {
+			problems = errors.Join(problems, dirtree.Remove(s.path(name)))
+			s.deleting.Release(name, 1)
+		}
+	}
+	return problems
+}
+
+func (s *Store) listGarbage(prefix string) (names []string) {
+	entries, _ := os.ReadDir(s.dir) // missing until the first volume is created
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), prefix) {
+			names = append(names, e.Name())
+		}
+	}
+	return names
 }

@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -32,9 +34,6 @@ const (
 	parallelUploads = 4
 )
 
-// SpoolPath returns the value of Backup.Spool for a volume.
-func (s *Store) SpoolPath(volume string) string { return s.path(spoolPrefix + volume) }
-
 // spool stands between restic and the repository, and keeps restic's files on the node until upload is called. It
 // always keeps indexes: the next pass needs them, but the leader only lists the indexes that it has verified.
 type spool struct {
@@ -47,8 +46,10 @@ type spool struct {
 	offline    atomic.Bool  // a request that needs the store fails instead of waiting for it
 	stored     []listedFile // the repository's indexes, as of the start
 
-	mu       sync.Mutex // guards the fields below
-	files    map[string]*io.SectionReader
+	mu    sync.Mutex // guards the fields below
+	files map[string]*io.SectionReader
+	// seen has the stored indexes that were read, by path. Their names are checksums, so the next backup can use them.
+	seen     map[string][]byte
 	inMemory int64
 	disk     *os.File // has no name, so that not even a crash leaves its data behind
 	onDisk   int64
@@ -61,7 +62,8 @@ type listedFile struct {
 }
 
 func newSpool(next http.Handler, path string, abort func(error)) *spool {
-	return &spool{next: next, path: path, abort: abort, statfs: unix.Statfs, files: map[string]*io.SectionReader{}}
+	return &spool{next: next, path: path, abort: abort, statfs: unix.Statfs, files: map[string]*io.SectionReader{},
+		seen: map[string][]byte{}}
 }
 
 // serveWhile makes the spool available while work runs. It aborts the backup if others come to need the disk.
@@ -73,6 +75,9 @@ func (s *spool) serveWhile(ctx context.Context, work func() error) error {
 	if err := json.Unmarshal(listing, &s.stored); err != nil {
 		return err
 	}
+	maps.DeleteFunc(s.seen, func(name string, _ []byte) bool {
+		return !slices.ContainsFunc(s.stored, func(f listedFile) bool { return name == "/index/"+f.Name })
+	})
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -110,6 +115,8 @@ func (s *spool) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		err = json.NewEncoder(w).Encode(s.indexes())
 	case held != nil:
 		http.ServeContent(w, r, "", time.Time{}, io.NewSectionReader(held, 0, held.Size()))
+	case r.Method == http.MethodGet && kind == "index":
+		err = s.serveIndex(w, r)
 	case s.offline.Load() && kind != "locks": // restic renews its lock in the background.
 		err = errors.New("restic needed the store during the pause, so the task was resumed: try again")
 	default:
@@ -119,6 +126,26 @@ func (s *spool) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.abort(err)
 		http.Error(w, err.Error(), http.StatusForbidden)
 	}
+}
+
+// serveIndex only asks the store once for each index. Every backup adds some, and every run of restic reads them all.
+func (s *spool) serveIndex(w http.ResponseWriter, r *http.Request) (err error) {
+	s.mu.Lock()
+	content := s.seen[r.URL.Path]
+	s.mu.Unlock()
+	if content == nil {
+		content, err = s.request(r.Context(), http.MethodGet, r.URL.Path, http.NoBody, 0)
+		if err != nil {
+			return err
+		}
+	}
+	if fmt.Sprintf("/index/%x", sha256.Sum256(content)) == r.URL.Path { // Otherwise, restic asks again.
+		s.mu.Lock()
+		s.seen[r.URL.Path] = content
+		s.mu.Unlock()
+	}
+	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(content))
+	return nil
 }
 
 // holdsBack reports whether new files of a kind go to the spool instead of the store.

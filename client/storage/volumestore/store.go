@@ -3,7 +3,6 @@ package volumestore
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -39,10 +38,11 @@ const withdrawTime = 30 * time.Second
 // A volume exists if its JSON file exists. A Store must be created with New and is safe for concurrent use.
 type Store struct {
 	Sizes
-	dir      string
-	guard    *Guard
-	seeding  share.Pool // one unit for each volume
-	deleting share.Pool // one unit for each tree of garbage
+	dir       string
+	guard     *Guard
+	seeding   share.Pool // one unit for each volume
+	deleting  share.Pool // one unit for each tree of garbage
+	baselines baselines
 
 	mu     sync.Mutex // guards the fields below and the files in dir
 	static []api.NodeVolume
@@ -132,7 +132,7 @@ func (s *Store) Change(c model.VolumeChange) (*model.VolumeDone, error) {
 	}
 	switch c.Step {
 	case model.VolumeRemove, model.VolumeRetire, model.VolumeDiscard: // The caller may be waiting for the room.
-		if err := s.deleteGarbage(context.Background(), garbageOf(c.Name)); err != nil {
+		if err := s.deleteGarbage(c.Name); err != nil {
 			return nil, s.errDataRemains(c.Name, err)
 		}
 	}

@@ -183,7 +183,7 @@ func (s *Store) restoreUses(name, id string) bool {
 // TidyTrash deletes garbage and the copies that have expired, and measures new copies. It can take long, but delays
 // nothing else.
 func (s *Store) TidyTrash(ctx context.Context) (problems error) {
-	problems = s.deleteGarbage(ctx, garbagePrefix)
+	problems = s.sweepGarbage()
 	entries, _ := os.ReadDir(s.path(trashDir)) // missing until something is deleted
 	for _, e := range entries {
 		t, garbage := s.expire(e.Name())

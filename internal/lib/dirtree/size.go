@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxDepth is how many levels Size descends. Each takes a file descriptor.
-const maxDepth = 256
+// MaxDepth is how many levels a walk descends. Each takes a file descriptor.
+const MaxDepth = 256
 
 // ErrTooDeep means that a tree has too many levels to be measured.
 var ErrTooDeep = errors.New("the directory tree is too deep")
@@ -28,7 +28,7 @@ func size(ctx context.Context, parent int, name string, device uint64, depth int
 	if stat.Mode&unix.S_IFMT != unix.S_IFDIR {
 		return total / max(1, int64(stat.Nlink)), nil // Each hard link counts for its share of the file.
 	}
-	if depth > maxDepth {
+	if depth > MaxDepth {
 		return 0, ErrTooDeep
 	}
 	dir, err := openDir(parent, name)

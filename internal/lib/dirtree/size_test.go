@@ -26,7 +26,7 @@ func TestSize(t *testing.T) {
 	if n, err := Size(t.Context(), dir, device+1); err != nil || n != 0 {
 		t.Errorf("got %d bytes (%v) on another device", n, err)
 	}
-	if err := os.MkdirAll(dir+strings.Repeat("/d", maxDepth+1), 0o700); err != nil {
+	if err := os.MkdirAll(dir+strings.Repeat("/d", MaxDepth+1), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Size(t.Context(), dir, device); !errors.Is(err, ErrTooDeep) {

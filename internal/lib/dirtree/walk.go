@@ -28,7 +28,7 @@ func walk(ctx context.Context, parent int, name string, visit Visitor, depth int
 	if stat.Mode&unix.S_IFMT != unix.S_IFDIR {
 		return nil
 	}
-	if depth > maxDepth {
+	if depth > MaxDepth {
 		return ErrTooDeep
 	}
 	dir, err := openDir(parent, name)

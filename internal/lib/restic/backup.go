@@ -24,6 +24,13 @@ import (
 type Summary struct {
 	Snapshot    string // the full ID
 	Files, Size int64
+	Vanished    []string // the paths that the snapshot lacks, because they went away during the pass
+}
+
+// Source is what a Backup reads.
+type Source struct {
+	Dir    string // empty for a stream
+	Copies string // a directory that only the agent writes to; only Backup.Amend needs it
 }
 
 // Pass is one run of restic over a directory.
@@ -55,15 +62,15 @@ type Backup struct {
 	publishing    bool
 }
 
-// BackUp calls passes, which must call Backup.Run at least once, on the same goroutine. If passes succeeds, BackUp adds
-// the last snapshot to the repository. Its paths are relative to dir.
-func (r Repository) BackUp(ctx context.Context, dir string,
+// BackUp calls passes, which must call Backup.Run or Backup.Amend at least once, on the same goroutine. If passes
+// succeeds, BackUp adds the last snapshot to the repository. Its paths are relative to the source's Dir.
+func (r Repository) BackUp(ctx context.Context, from Source,
 	passes func(context.Context, *Backup) error) (Summary, error) {
-	b := &Backup{next: r.Handler, dir: dir}
+	b := &Backup{next: r.Handler, dir: from.Dir}
 	r.Handler = http.HandlerFunc(b.serve)
 	var source *directory
-	if dir != "" {
-		source = &directory{path: dir}
+	if from.Dir != "" {
+		source = &directory{path: from.Dir, copies: from.Copies}
 	}
 	err := r.open(ctx, source, func(ctx context.Context, s *session) error {
 		b.session = s
@@ -82,7 +89,7 @@ func (r Repository) BackUp(ctx context.Context, dir string,
 // BackUpStream stores what write writes as DumpFile. If write fails, it returns that error and adds no snapshot.
 func (r Repository) BackUpStream(ctx context.Context, write func(context.Context, io.Writer) error,
 	progress func(copied, total int64)) (Summary, error) {
-	return r.BackUp(ctx, "", func(ctx context.Context, b *Backup) error {
+	return r.BackUp(ctx, Source{}, func(ctx context.Context, b *Backup) error {
 		in, out, err := os.Pipe()
 		if err != nil {
 			return err
@@ -96,7 +103,8 @@ func (r Repository) BackUpStream(ctx context.Context, write func(context.Context
 				cancel(err)
 			}
 		})
-		_, err = b.run(ctx, Pass{Progress: progress}, in, "--stdin", "--stdin-filename="+DumpFile, "--force")
+		args := []string{"--stdin", "--stdin-filename=" + DumpFile, "--force"}
+		err = b.run(ctx, Pass{Progress: progress}, command{args: args, stdin: in})
 		if err != nil {
 			cancel(err)
 		}
@@ -107,7 +115,7 @@ func (r Repository) BackUpStream(ctx context.Context, write func(context.Context
 }
 
 // Run makes a snapshot, which can be the parent of the next one. It fails if a file can't be read.
-func (b *Backup) Run(ctx context.Context, p Pass) (Summary, error) {
+func (b *Backup) Run(ctx context.Context, p Pass) error {
 	args := []string{"--force", "."}
 	if p.Parent != "" {
 		if _, err := b.session.relay.request(ctx, http.MethodHead, "snapshots/"+p.Parent, nil); err == nil {
@@ -117,7 +125,7 @@ func (b *Backup) Run(ctx context.Context, p Pass) (Summary, error) {
 	for _, pattern := range p.Exclude {
 		args = append(args, "--exclude="+filepath.Join(Literal(b.session.dir), pattern))
 	}
-	return b.run(ctx, p, nil, args...)
+	return b.run(ctx, p, command{args: args})
 }
 
 // Literal returns the pattern that only matches the given path.
@@ -137,15 +145,15 @@ type message struct {
 	Error        struct{ Message string } // empty in restic 0.14
 }
 
-func (b *Backup) run(ctx context.Context, p Pass, stdin io.Reader, args ...string) (Summary, error) {
+func (b *Backup) run(ctx context.Context, p Pass, c command) error {
 	b.mu.Lock()
 	b.before, b.after = p.Before, p.After
 	b.mu.Unlock()
 	var summary message
 	var unreadable error
-	vanished := false
+	var vanished []string
 	start := time.Now()
-	line := func(line string) {
+	c.line = func(line string) {
 		var m message
 		if json.Unmarshal([]byte(line), &m) != nil {
 			return
@@ -157,34 +165,43 @@ func (b *Backup) run(ctx context.Context, p Pass, stdin io.Reader, args ...strin
 			summary = m
 		case m.Type == "error" && m.During != "scan":
 			if err := b.readError(m, start); p.Changing && errors.Is(err, fs.ErrNotExist) {
-				vanished = true
+				vanished = append(vanished, b.nameOf(m))
 			} else {
 				unreadable = cmp.Or(unreadable, err)
 			}
 		}
 	}
-	args = append([]string{"backup", "--json", "--host=cube"}, args...)
-	err := b.session.run(ctx, command{args: args, stdin: stdin, line: line})
-	explained := err == errIncomplete && (vanished || unreadable != nil)
+	c.args = append([]string{"backup", "--json", "--host=cube"}, c.args...)
+	err := b.session.run(ctx, c)
+	explained := err == errIncomplete && (len(vanished) > 0 || unreadable != nil)
 	if err == nil || explained {
 		err = unreadable
 	}
 	if err != nil {
-		return Summary{}, err
+		return err
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	namesHeldSnapshot := summary.Snapshot != "" && strings.HasPrefix(b.id, summary.Snapshot)
 	if !namesHeldSnapshot || b.before != nil {
-		return Summary{}, errors.New("restic didn't report its snapshot as expected: install another version")
+		return errors.New("restic didn't report its snapshot as expected: install another version")
 	}
-	b.summary = Summary{b.id, summary.Files, summary.Size}
-	return b.summary, nil
+	b.summary = Summary{b.id, summary.Files, summary.Size, vanished}
+	return nil
 }
+
+// CPUTime returns what the program has used so far.
+func (b *Backup) CPUTime() time.Duration { return b.session.cpuTime }
+
+// Latest describes the last snapshot that Run or Amend has made.
+func (b *Backup) Latest() Summary { return b.summary }
+
+// nameOf returns the path that a message is about, relative to the directory.
+func (b *Backup) nameOf(m message) string { return strings.TrimPrefix(m.Item, b.session.dir+"/") }
 
 // readError says why restic couldn't read a file. It wraps fs.ErrNotExist if the file was deleted or replaced.
 func (b *Backup) readError(m message, start time.Time) error {
-	name := strings.TrimPrefix(m.Item, b.session.dir+"/")
+	name := b.nameOf(m)
 	path := filepath.Join(b.dir, name)
 	var stat unix.Statx_t
 	err := unix.Statx(unix.AT_FDCWD, path, unix.AT_SYMLINK_NOFOLLOW, unix.STATX_BTIME|unix.STATX_CTIME, &stat)

@@ -62,6 +62,12 @@ func (s *session) confine(dir *directory) error {
 	if err := bind(dir.path, s.dir, flags); err != nil {
 		return err
 	}
+	if dir.copies != "" {
+		s.copies = "/copies"
+		if err := bind(dir.copies, s.copies, unix.MS_NOEXEC|unix.MS_RDONLY); err != nil {
+			return err
+		}
+	}
 	return os.Mkdir(confinedRoot+s.temp, 0o700)
 }
 

@@ -133,10 +133,21 @@ func (r *response) failure(req *http.Request) error {
 
 // request sends a request of our own to the repository.
 func (r *relay) request(ctx context.Context, method, file string, body []byte) ([]byte, error) {
+	return r.send(ctx, method, file, http.Header{}, body)
+}
+
+// readPart returns a part of a file.
+func (r *relay) readPart(ctx context.Context, file string, offset, length int64) ([]byte, error) {
+	part := http.Header{"Range": {fmt.Sprintf("bytes=%d-%d", offset, offset+length-1)}}
+	return r.send(ctx, http.MethodGet, file, part, nil)
+}
+
+func (r *relay) send(ctx context.Context, method, file string, header http.Header, body []byte) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, method, "http://"+r.address+"/"+file, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
+	req.Header = header
 	req.SetBasicAuth("cube", r.token)
 	req.Header.Set("Accept", listFormat)
 	resp, err := r.transport.RoundTrip(req)
@@ -148,7 +159,7 @@ func (r *relay) request(ctx context.Context, method, file string, body []byte) (
 	switch {
 	case resp.StatusCode == http.StatusNotFound:
 		return nil, errMissing
-	case resp.StatusCode != http.StatusOK:
+	case resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusPartialContent:
 		return nil, cmp.Or(r.failure(), errors.New(resp.Status))
 	}
 	return body, err

@@ -28,9 +28,9 @@ var ErrDamaged = errors.New("the stored data is damaged")
 // Repository is a restic repository. A canceled operation can leave a lock in it, which its owner has to delete.
 type Repository struct {
 	Handler  http.Handler // serves restic's REST protocol at "/"
-	Password string
-	TempDir  string // where an operation keeps its files while it runs; defaults to os.TempDir
-	Twin     Twin   // nil except in tests
+	Password string       // must be random, with at least 128 bits; see replaceKey
+	TempDir  string       // where an operation keeps its files while it runs; defaults to os.TempDir
+	Twin     Twin         // nil except in tests
 }
 
 // Find returns the path of the program, or an error that says how to install it. Only tests have a twin.
@@ -81,7 +81,10 @@ func (r Repository) Init(ctx context.Context) error {
 				return err
 			}
 		}
-		return s.run(ctx, command{args: []string{"init"}})
+		if err := s.run(ctx, command{args: []string{"init"}}); err != nil || s.twin != nil {
+			return err
+		}
+		return s.replaceKey(ctx)
 	})
 }
 

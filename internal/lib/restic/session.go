@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"cube/api/brief"
 	"cube/api/wording"
@@ -39,12 +40,15 @@ type session struct {
 	password           string
 	root               string // "" unless the program is confined
 	program, dir, temp string
+	cpuTime            time.Duration // of all runs so far
+	copies             string        // see Source
 }
 
 // directory is what an operation backs up or restores.
 type directory struct {
 	path     string
 	writable bool
+	copies   string // optional; see Source
 }
 
 // open calls operation with a new session, which only that goroutine may run commands in.
@@ -72,6 +76,7 @@ func (r Repository) open(ctx context.Context, dir *directory, operation func(con
 			return operation(ctx, s)
 		}
 		if dir != nil {
+			s.copies = dir.copies
 			s.dir, err = filepath.EvalSymlinks(dir.path)
 			if err != nil {
 				return err
@@ -89,6 +94,7 @@ func (r Repository) open(ctx context.Context, dir *directory, operation func(con
 // command is one run of the program. Only args is required.
 type command struct {
 	args    []string
+	dir     string // defaults to the session's
 	stdin   io.Reader
 	stdout  io.Writer
 	line    func(string) // gets each line of output, except what goes to stdout
@@ -101,7 +107,7 @@ func (s *session) run(ctx context.Context, c command) error {
 	}
 	out := &output{each: c.line}
 	cmd := exec.CommandContext(ctx, s.program, c.args...)
-	cmd.Dir = s.dir
+	cmd.Dir = cmp.Or(c.dir, s.dir)
 	cmd.Env = []string{"RESTIC_REPOSITORY=rest:" + s.relay.url(), "RESTIC_PASSWORD=" + s.password,
 		"RESTIC_CACHE_DIR=" + s.temp, "TMPDIR=" + s.temp, "PATH=" + os.Getenv("PATH"), "GOMEMLIMIT=512MiB",
 		fmt.Sprint("RESTIC_PROGRESS_FPS=", 1/progressInterval.Seconds())}
@@ -121,6 +127,7 @@ func (s *session) run(ctx context.Context, c command) error {
 		c.started(cmd.Process.Pid)
 	}
 	err := cmd.Wait()
+	s.cpuTime += cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 	out.endLine()
 	// restic exits with 0 after some refused requests.
 	if cause := cmp.Or(context.Cause(ctx), s.relay.failure()); cause != nil || err == nil {

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/aes"
-	"crypto/cipher"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
@@ -18,16 +16,10 @@ import (
 	"slices"
 
 	"github.com/klauspost/compress/zstd"
-	//lint:ignore SA1019 restic's format uses Poly1305-AES, which no other package offers.
-	"golang.org/x/crypto/poly1305"
 	"golang.org/x/sync/errgroup"
 )
 
-// The format is described in https://restic.readthedocs.io/en/stable/100_references.html#design.
 const (
-	compressedFile = 2         // the first byte of an index that is compressed
-	maxIndexJSON   = 64 << 20  // bytes; restic starts another index long before that
-	maxWindow      = 16 << 20  // bytes of memory for decompression; restic needs 512 KiB
 	minFieldJSON   = 16        // bytes for each comma in an index; denser text would take far more memory to decode
 	maxPackContent = 256 << 30 // bytes after decompression; it bounds the work for one pack
 	parallelPacks  = 2         // each one is held in memory
@@ -45,13 +37,8 @@ func (r Repository) VerifyIndexes(ctx context.Context, indexes iter.Seq2[[]byte,
 		unclaimed[id] = true
 	}
 	return r.open(ctx, nil, func(ctx context.Context, s *session) error {
-		var text bytes.Buffer
-		var key masterKey
-		err := s.run(ctx, command{args: []string{"cat", "--quiet", "--no-lock", "masterkey"}, stdout: &text})
+		key, err := s.masterKey(ctx)
 		if err != nil {
-			return err
-		}
-		if err := json.Unmarshal(text.Bytes(), &key); err != nil {
 			return err
 		}
 		read := func(id string) ([]byte, error) { return s.relay.request(ctx, http.MethodGet, "data/"+id, nil) }
@@ -65,25 +52,6 @@ func (r Repository) VerifyIndexes(ctx context.Context, indexes iter.Seq2[[]byte,
 		}
 		return nil
 	})
-}
-
-// masterKey encrypts all files of a repository.
-type masterKey struct {
-	MAC     struct{ K, R []byte }
-	Encrypt []byte
-}
-
-type indexedPack struct {
-	ID    string        `json:"id"`
-	Blobs []indexedBlob `json:"blobs"`
-}
-
-type indexedBlob struct {
-	ID           string `json:"id"`
-	Type         string `json:"type"`
-	Offset       uint32 `json:"offset"`
-	Length       uint32 `json:"length"`
-	Uncompressed uint32 `json:"uncompressed_length,omitempty"` // zero unless the blob is compressed
 }
 
 // verifyIndex also removes the index's packs from unclaimed.
@@ -113,17 +81,9 @@ func (k *masterKey) verifyIndex(file []byte, unclaimed map[string]bool, read fun
 }
 
 func (k *masterKey) parseIndex(file []byte) ([]indexedPack, error) {
-	text, err := k.decrypt(file)
+	text, err := k.decodeFile(file)
 	if err != nil {
 		return nil, err
-	}
-	if len(text) > 0 && text[0] == compressedFile {
-		decoder := newDecoder()
-		defer decoder.Close()
-		text, err = decoder.DecodeAll(text[1:], nil)
-		if err != nil {
-			return nil, err
-		}
 	}
 	packs, ok := decodeIndex(text)
 	if !ok {
@@ -145,11 +105,6 @@ func decodeIndex(text []byte) (packs []indexedPack, ok bool) {
 	}
 	canonical := bytes.Equal(bytes.TrimSuffix(text, []byte("\n")), encodeIndex(index.Packs))
 	return index.Packs, canonical
-}
-
-func encodeIndex(packs []indexedPack) []byte {
-	text, _ := json.Marshal(map[string]any{"packs": packs}) // never fails
-	return text
 }
 
 // packMatches reports whether a pack consists of the blobs, a header that lists them, and the header's length. It
@@ -200,58 +155,4 @@ func (k *masterKey) blobMatches(sealed []byte, b indexedBlob, decoder *zstd.Deco
 	sum := sha256.New()
 	size, err := io.Copy(sum, io.LimitReader(content, want+1))
 	return err == nil && size == want && hex.EncodeToString(sum.Sum(nil)) == b.ID
-}
-
-func (b indexedBlob) appendHeaderEntry(header []byte) []byte {
-	const tree, compressed = 1, 2
-	entry := binary.LittleEndian.AppendUint32([]byte{0}, b.Length)
-	if b.Type == "tree" {
-		entry[0] |= tree
-	}
-	if b.Uncompressed > 0 {
-		entry[0] |= compressed
-		entry = binary.LittleEndian.AppendUint32(entry, b.Uncompressed)
-	}
-	id, _ := hex.DecodeString(b.ID) // blobMatches has compared it with a hash
-	return append(append(header, entry...), id...)
-}
-
-// decrypt works in place on a nonce, a ciphertext and its tag.
-func (k *masterKey) decrypt(sealed []byte) ([]byte, error) {
-	end := len(sealed) - poly1305.TagSize
-	if end < aes.BlockSize || [aes.BlockSize]byte(sealed) == [aes.BlockSize]byte{} { // restic rejects a zero nonce
-		return nil, errors.New("it is not encrypted")
-	}
-	text := sealed[aes.BlockSize:end]
-	stream, mac, err := k.ciphers(sealed[:aes.BlockSize])
-	if err != nil {
-		return nil, err
-	}
-	mac.Write(text)
-	if !mac.Verify(sealed[end:]) {
-		return nil, errors.New("it is not encrypted with the repository's key")
-	}
-	stream.XORKeyStream(text, text)
-	return text, nil
-}
-
-func (k *masterKey) ciphers(nonce []byte) (cipher.Stream, *poly1305.MAC, error) {
-	forData, err := aes.NewCipher(k.Encrypt)
-	if err != nil {
-		return nil, nil, err
-	}
-	forMAC, err := aes.NewCipher(k.MAC.K)
-	if err != nil {
-		return nil, nil, err
-	}
-	var oneTime [32]byte
-	copy(oneTime[:16], k.MAC.R)
-	forMAC.Encrypt(oneTime[16:], nonce)
-	return cipher.NewCTR(forData, nonce), poly1305.New(&oneTime), nil
-}
-
-func newDecoder() *zstd.Decoder {
-	d, _ := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow),
-		zstd.WithDecoderMaxMemory(maxIndexJSON)) // the options are valid
-	return d
 }

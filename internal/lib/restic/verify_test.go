@@ -13,20 +13,16 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-func (k *masterKey) encrypt(plain []byte) []byte {
-	nonce, text := []byte(rand.Text()[:16]), bytes.Clone(plain)
-	stream, mac, _ := k.ciphers(nonce)
-	stream.XORKeyStream(text, text)
-	mac.Write(text)
-	return mac.Sum(slices.Concat(nonce, text))
-}
-
 // TestLyingIndexesAreRefused plays a node, which has the key. Its pack's header agrees with its index.
 func TestLyingIndexesAreRefused(t *testing.T) {
 	k := &masterKey{Encrypt: bytes.Repeat([]byte{1}, 32)}
 	k.MAC.K, k.MAC.R = k.Encrypt[:16], k.Encrypt[16:]
+	encrypt := func(plain []byte) []byte {
+		sealed, _ := k.encrypt(plain)
+		return sealed
+	}
 	encoder, _ := zstd.NewWriter(nil)
-	blobOf := func(text string) []byte { return k.encrypt(encoder.EncodeAll([]byte(text), nil)) }
+	blobOf := func(text string) []byte { return encrypt(encoder.EncodeAll([]byte(text), nil)) }
 	type upload struct {
 		blob  []byte
 		entry indexedBlob
@@ -54,12 +50,12 @@ func TestLyingIndexesAreRefused(t *testing.T) {
 		u.entry = indexedBlob{ID: fmt.Sprintf("%x", sha256.Sum256([]byte("orders"))), Type: "data",
 			Length: uint32(len(u.blob)), Uncompressed: 6}
 		c.lie(&u)
-		header := k.encrypt(u.entry.appendHeaderEntry(nil))
+		header := encrypt(u.entry.appendHeaderEntry(nil))
 		var packs []indexedPack
 		for _, id := range u.packs {
 			packs = append(packs, indexedPack{id, []indexedBlob{u.entry}})
 		}
-		index := k.encrypt(slices.Insert(encodeIndex(packs), 1, []byte(u.extra)...))
+		index := encrypt(slices.Insert(encodeIndex(packs), 1, []byte(u.extra)...))
 		err := k.verifyIndex(index, map[string]bool{"new": true}, func(string) ([]byte, error) {
 			return binary.LittleEndian.AppendUint32(slices.Concat(u.blob, header), uint32(len(header))), nil
 		})

@@ -38,9 +38,10 @@ type BackupResult struct {
 	Files, Size       int64
 	Count             uint64 // see api.CopyRecord.Backups
 	Paused            time.Duration
-	Moment            string     // the same for the volumes that were copied in one pause; empty without a pause
-	Flushed, Finished time.Time  // by the node's clock; see BackupOrder.ParentFlushed
-	Root              VolumeRoot // zero for a dump
+	Busy              time.Duration `json:",omitempty"` // the CPU time that it has taken on the node
+	Moment            string        // the same for the volumes that were copied in one pause; empty without a pause
+	Flushed, Finished time.Time     // by the node's clock; see BackupOrder.ParentFlushed
+	Root              VolumeRoot    // zero for a dump
 }
 
 // VolumeRoot is the metadata of a volume's directory, which restic doesn't store.
