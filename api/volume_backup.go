@@ -26,7 +26,9 @@ type VolumeBackups interface {
 // VolumeBackupPolicy is the backup block of a task's volume.
 type VolumeBackupPolicy struct {
 	Every time.Duration
-	Keep  int // the least number of backups in each store; a backup expires after Keep intervals
+	// Fixed tells an Every that the file has set to 6h from the default. See FollowsChanges.
+	Fixed bool `json:",omitempty"`
+	Keep  int  // the least number of backups in each store; a backup expires after Keep intervals
 	// Command runs in the instance, and its output is the backup. Without it, the backup has the volume's files.
 	Command []string `json:",omitempty"`
 	// NoPause copies the files while the writers keep running.
@@ -118,11 +120,15 @@ type VolumeBackupStatus struct {
 	Stopped time.Time `json:",omitzero"`
 	// LastGood is the VolumeBackup.Time of the latest backup of this data, or zero if there is none.
 	LastGood time.Time `json:",omitzero"`
-	Size     int64     `json:",omitempty"` // bytes in the latest backup
-	Dump     bool      `json:",omitempty"`
-	ReadBack time.Time `json:",omitzero"`  // when a part of the stored data was last read back
-	Error    string    `json:",omitempty"` // why the latest attempt failed
-	Damage   string    `json:",omitempty"` // what reading back has found; LastGood can't be trusted then
+	// Unchanged is the latest time at which the volume had nothing that this backup lacks, if that was looked at.
+	Unchanged time.Time `json:",omitzero"`
+	// Lag is how long a change may take to reach the store. It is zero unless the backups follow the changes.
+	Lag      time.Duration `json:",omitempty"`
+	Size     int64         `json:",omitempty"` // bytes in the latest backup
+	Dump     bool          `json:",omitempty"`
+	ReadBack time.Time     `json:",omitzero"`  // when a part of the stored data was last read back
+	Error    string        `json:",omitempty"` // why the latest attempt failed
+	Damage   string        `json:",omitempty"` // what reading back has found; LastGood can't be trusted then
 	// StartedOver means that PostgreSQL has another system identifier than in the latest backup. No backup is made
 	// until the old database is back, or somebody asks for one and accepts the loss.
 	StartedOver bool `json:",omitempty"`

@@ -32,6 +32,7 @@ func (p *VolumeBackupPolicy) canonical() *VolumeBackupPolicy {
 	}
 	c := *p
 	c.Every = cmp.Or(c.Every, DefaultVolumeBackupEvery)
+	c.Fixed = c.Fixed && c.Every == DefaultVolumeBackupEvery
 	c.Keep = cmp.Or(c.Keep, DefaultVolumeBackupKeep)
 	if len(c.Command) > 0 {
 		c.NoPause = false // A dump never pauses, so both spellings are the same job.
@@ -42,6 +43,12 @@ func (p *VolumeBackupPolicy) canonical() *VolumeBackupPolicy {
 		c.Rehearse = cmp.Or(c.Rehearse, DefaultRehearse)
 	}
 	return &c
+}
+
+// FollowsChanges reports whether the volume is backed up because its files have changed. Every then only says how far
+// apart the older backups are.
+func (p *VolumeBackupPolicy) FollowsChanges() bool {
+	return p.Every == DefaultVolumeBackupEvery && !p.Fixed && len(p.Command) == 0 && p.Continuous == ""
 }
 
 func (p *VolumeBackupPolicy) validate() error {

@@ -2,6 +2,7 @@ package api
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -88,6 +89,28 @@ func RestorePoint(stores []VolumeBackupStatus) (at time.Time, current bool) {
 	return at, current
 }
 
+// SafeUntil returns the latest time up to which the latest backup has all writes, without the log.
+func (s *VolumeBackupStatus) SafeUntil() time.Time { return Latest(s.LastGood, s.Unchanged) }
+
+// WritesAtRisk returns how many of the latest writes a volume may lose with its machine. It is zero if the volume has
+// no good backup.
+func WritesAtRisk(stores []VolumeBackupStatus, now time.Time) time.Duration {
+	at, current := RestorePoint(stores)
+	switch {
+	case current:
+		return MaxLogLag
+	case at.IsZero():
+		return 0
+	}
+	risks := []time.Duration{}
+	for _, s := range stores {
+		if at, _ := RestorePoint([]VolumeBackupStatus{s}); !at.IsZero() {
+			risks = append(risks, max(now.Sub(Latest(at, s.Unchanged)), s.Lag, time.Second))
+		}
+	}
+	return slices.Min(risks)
+}
+
 // BackupFault is what is wrong with a volume's backups in a store.
 type BackupFault string
 
@@ -120,7 +143,7 @@ func (s *VolumeBackupStatus) Has(f BackupFault, now time.Time) bool {
 	case BackupBehind:
 		return s.Every > 0 && s.Log != nil && s.Log.Error != ""
 	}
-	return s.Every > 0 && min(now.Sub(s.LastGood), now.Sub(s.Since)) > 2*s.Every
+	return s.Every > 0 && min(now.Sub(s.SafeUntil()), now.Sub(s.Since)) > 2*s.Every
 }
 
 // WorstBackupFault returns the worst fault and a store that has it, or "" and nil if all is well.

@@ -120,6 +120,8 @@ func printBackupStatus(s *cli.Session, f cli.Format, store api.VolumeBackupStatu
 	switch {
 	case !store.Stopped.IsZero():
 		b.Add("Schedule", "one last backup is due, because the job stopped %s", f.Ago(store.Stopped))
+	case store.Lag > 0:
+		b.Add("Schedule", "within %s of a change", brief.Duration(store.Lag))
 	case store.Every > 0:
 		b.Add("Schedule", "every %s", brief.Duration(store.Every))
 	default:
@@ -127,6 +129,9 @@ func printBackupStatus(s *cli.Session, f cli.Format, store api.VolumeBackupStatu
 	}
 	if !store.LastGood.IsZero() {
 		b.Add("Latest", "%s, %s", f.Ago(store.LastGood), wording.Size(store.Size))
+		if !store.Unchanged.IsZero() {
+			b.Add("Unchanged", "as of %s", f.Ago(store.Unchanged))
+		}
 		b.Add("Read Back", "%s", f.Ago(store.ReadBack))
 	}
 	if l := store.Log; l != nil {

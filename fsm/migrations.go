@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cube/api"
+	"cube/fsm/backupstate"
 	"cube/internal/lib/stored"
 )
 
@@ -13,5 +14,7 @@ var migrations = stored.Format{
 	{ // FSM version 2
 		stored.Added[api.Task]("Database"),
 		stored.Added[api.Problem]("InFile"),
+		stored.AddedOptional[api.VolumeBackupPolicy]("Fixed"),
+		stored.Added[backupstate.Results]("Watch"),
 	},
 }

@@ -49,7 +49,8 @@ func (p *parser) readVolumes(b *body, t *api.Task) {
 
 func (p *parser) readBackup(r *body) *api.VolumeBackupPolicy {
 	policy := &api.VolumeBackupPolicy{}
-	r.positiveDuration("every", &policy.Every, "back up every "+brief.Duration(api.DefaultVolumeBackupEvery))
+	r.positiveDuration("every", &policy.Every, "back up whenever files have changed")
+	policy.Fixed = policy.Every == api.DefaultVolumeBackupEvery
 	r.integer("keep", &policy.Keep, 1, api.MaxVolumeBackupKeep)
 	r.positiveDuration("max_pause", &policy.MaxPause, "allow "+brief.Duration(api.DefaultMaxPause))
 	r.text("continuous", &policy.Continuous)

@@ -2,6 +2,7 @@ package wording
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -126,6 +127,10 @@ func DataLoss(d *api.VolumeData, now time.Time) string {
 	if current {
 		return fmt.Sprintf("%s%s would lose at most %s of writes, plus any that it takes while cut off from the leader",
 			what, size, durationRoundedUp(api.MaxLogLag))
+	}
+	if slices.ContainsFunc(d.Backups, func(s api.VolumeBackupStatus) bool { return s.Lag > 0 }) && !at.IsZero() {
+		return fmt.Sprintf("%s%s would lose at most %s of writes", what, size,
+			durationRoundedUp(api.WritesAtRisk(d.Backups, now)))
 	}
 	if !at.IsZero() {
 		return fmt.Sprintf("%s%s would lose the writes of the last %s, since its last good backup", what, size,

@@ -31,6 +31,10 @@ func (s *Service) Volume(ctx context.Context, change model.VolumeChange) (*model
 	switch change.Step {
 	case model.VolumeCheckSeed:
 		return s.checkSeed(ctx, change)
+	case model.VolumeCompare:
+		v := s.cfg.Node.Describe().Volume(change.Name)
+		same := v != nil && v.ID == change.Copy && s.cfg.Volumes.IsUnchanged(ctx, v.Path, change.Request)
+		return &model.VolumeDone{Unchanged: same}, nil
 	case model.VolumeLook:
 		return s.inspectSubpath(change.Name, change.Subpath)
 	case model.VolumeLookAtHost:

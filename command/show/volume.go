@@ -116,6 +116,8 @@ func LastBackup(f cli.Format, v *api.VolumeView) string {
 	text := "none"
 	if at, current := api.RestorePoint(v.Backups); current {
 		text = "continuous"
+	} else if good := api.LastGoodBackup(v.Backups); good != nil && good.Unchanged.After(at) {
+		text = f.Ago(at) + ", unchanged"
 	} else if !at.IsZero() {
 		text = f.Ago(at)
 	}

@@ -1,6 +1,9 @@
 package backupstate
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // Event is something that happens to a volume's backups in a store. There are more in log.go and undecided.go.
 type Event interface{ apply(*Store) }
@@ -109,7 +112,7 @@ type ClockRewound struct{ Correct func(...*time.Time) bool }
 
 func (e ClockRewound) apply(s *Store) {
 	e.Correct(&s.Since, &s.LastGood, &s.FailedAt, &s.ReadBack, &s.Stopped, &s.Log.Until, &s.Log.Gap, &s.Log.RolledBack,
-		&s.Newer, &s.Bases.Since)
+		&s.Newer, &s.Bases.Since, &s.Watch.Unchanged)
 }
 
 // The leader applies the following events. They only change the Results.
@@ -134,6 +137,9 @@ func (e Listed) apply(s *Store) {
 }
 
 func (s *Store) setLatest(l Latest, now time.Time) {
+	if l.LastID != s.LastID {
+		s.Watch = Watch{}
+	}
 	switch {
 	case l.LastID == s.LastID: // Its time may have been corrected before.
 		l.LastGood = s.LastGood
@@ -159,17 +165,30 @@ func (e RepositoryStarted) apply(s *Store) { s.Repository = e.Name }
 type Succeeded struct {
 	Latest Latest
 	At     time.Time
+	Pace   time.Duration // see Watch
 }
 
 func (e Succeeded) apply(s *Store) {
 	s.setLatest(e.Latest, e.At)
+	s.Watch = Watch{Pace: e.Pace}
 	s.forgetFailures()
 	s.Newer = time.Time{}
 	s.Damage = ""
 }
 
+// FoundUnchanged means that the latest backup had all of the volume at some time after At.
+type FoundUnchanged struct {
+	At     time.Time
+	Moment string // if set, the volume was unchanged from before that pause until after it
+}
+
+func (e FoundUnchanged) apply(s *Store) {
+	s.Watch.Unchanged = e.At
+	s.Watch.Moment = cmp.Or(e.Moment, s.Watch.Moment)
+}
+
 // quietFailures is how often the first backup may fail before the user is told. A new database may refuse connections
-// while it looks healthy.
+// while it looks healthy. It also applies to backups that follow the changes, because a deployment interrupts those.
 const quietFailures = 3
 
 // Failed is an attempt that has made no backup.
@@ -183,7 +202,7 @@ type Failed struct {
 }
 
 func (e Failed) apply(s *Store) {
-	early := s.LastGood.IsZero() && s.Failures < quietFailures
+	early := s.failsQuietly() && s.Failures < quietFailures
 	if s.isReported() || !early || !e.Excusable {
 		s.Error = e.Error
 	}

@@ -36,7 +36,29 @@ type Results struct {
 	Newer time.Time `json:",omitzero"` // of a backup that has later data than the volume; see Undecided
 	Attempts
 	Checks
+	Watch Watch `json:",omitzero"`
 }
+
+// Watch is what the leader knows about the changes since the latest backup. It is zero unless the backups follow them.
+type Watch struct {
+	Pace      time.Duration // the time from one look at the volume to the next
+	Unchanged time.Time     `json:",omitzero"`  // the latest look that has found the backup complete
+	Moment    string        `json:",omitempty"` // the latest pause of other volumes that the backup counts for
+}
+
+// Lag returns how long a change may take to reach the store: it waits for the next look, and for the backup to end.
+func (w Watch) Lag() time.Duration {
+	if w.Pace == 0 {
+		return 0
+	}
+	return (w.Pace + max(15*time.Second, w.Pace/10)).Round(time.Second)
+}
+
+// SafeUntil returns the latest time up to which the latest backup has all writes.
+func (r Results) SafeUntil() time.Time { return api.Latest(r.LastGood, r.Watch.Unchanged) }
+
+// LatestMoment returns the latest pause that the latest backup counts for.
+func (r Results) LatestMoment() string { return cmp.Or(r.Watch.Moment, r.Moment) }
 
 // Latest describes the latest backup of the volume's present data. It is zero if there is none.
 type Latest struct {
@@ -71,7 +93,12 @@ type Checks struct {
 // Status returns the row as the API shows it.
 func (s Store) Status() api.VolumeBackupStatus {
 	undecided := s.Undecided()
-	return api.VolumeBackupStatus{To: s.To, Every: s.Every, Since: s.Since, LastGood: s.LastGood, Size: s.Size,
+	status := api.VolumeBackupStatus{To: s.To, Every: s.Every, Since: s.Since, LastGood: s.LastGood, Size: s.Size,
 		Dump: s.Dump, ReadBack: s.ReadBack, Error: cmp.Or(s.Error, s.CheckError), Damage: s.Damage, Stopped: s.Stopped,
-		Log: s.logStatus(), StartedOver: undecided.StartedOver, Newer: undecided.Newer}
+		Log: s.logStatus(), StartedOver: undecided.StartedOver, Newer: undecided.Newer,
+		Unchanged: s.Watch.Unchanged}
+	if s.State().TakesBackups() {
+		status.Lag = s.Watch.Lag()
+	}
+	return status
 }

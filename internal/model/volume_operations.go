@@ -42,6 +42,8 @@ const (
 	VolumeErase VolumeStep = "erase"
 	// VolumeCheckSeed answers a SeedQuery. It changes no files.
 	VolumeCheckSeed VolumeStep = "check-seed"
+	// VolumeCompare sets VolumeDone.Unchanged. VolumeChange.Request is the ID of a backup.
+	VolumeCompare VolumeStep = "compare"
 	// VolumeLook sets VolumeDone.HasFiles, IsFile and IsSQLite for VolumeChange.Subpath.
 	VolumeLook VolumeStep = "look"
 	// VolumeLookAtHost sets VolumeDone.IsSQLite for the host path in VolumeChange.Subpath.
@@ -107,6 +109,8 @@ type VolumeDone struct {
 	IsSQLite         bool // the file is a SQLite database
 
 	Seed SeedAnswer `json:",omitzero"`
+	// Unchanged, from VolumeCompare, means that the backup surely has all that is in the volume.
+	Unchanged bool `json:",omitempty"`
 }
 
 // TaskOfJob is a task with its job.

@@ -57,7 +57,7 @@ func when(condition bool, text string) string {
 }
 
 func (a *app) render(f taskFile) string {
-	backup := when(f.backup, "backup {\nevery = \"1m\"\n"+when(f.continuous, "continuous = \"postgres\"\n")+"}")
+	backup := when(f.backup, "backup {\n"+when(f.continuous, "every = \"1m\"\ncontinuous = \"postgres\"\n")+"}")
 	blocks := []string{
 		when(f.destination != "", fmt.Sprintf("volume %q {\nsource = %q\ndestination = %q\n%s\n}", f.label, f.source,
 			f.destination, backup)),

@@ -131,7 +131,7 @@ func TestRestoreNamesTheChangedPassword(t *testing.T) {
 		o.consents = true
 		m := o.Clients[0]
 		run := func(root string) {
-			o.runOn(m, "default", strings.Replace(writingTask("sql", "backup {}", ""), "APP",
+			o.runOn(m, "default", strings.Replace(writingTask("sql", `backup { every = "6h" }`, ""), "APP",
 				`MYSQL_PASSWORD = secret("pw"), MYSQL_ROOT_PASSWORD = "`+root+`", APP`, 1))
 		}
 		o.stdin = "old"
@@ -159,7 +159,7 @@ func TestRestoreFromBeforeTheHistoryOfItsJob(t *testing.T) {
 	withOperator(t, 1, func(o *operator) {
 		o.consents = true
 		source := func(edit int) string {
-			return strings.Replace(writingTask("sql", "backup {}", ""), "APP",
+			return strings.Replace(writingTask("sql", `backup { every = "6h" }`, ""), "APP",
 				fmt.Sprintf(`MYSQL_PASSWORD = "a", EDIT = "%d", APP`, edit), 1)
 		}
 		o.runOn(o.Clients[0], "default", source(0))

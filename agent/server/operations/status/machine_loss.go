@@ -264,11 +264,7 @@ func (f *lossForecast) riskOf(n *api.Node, d *api.VolumeData) api.DataAtRisk {
 		stores = d.Backups
 		risk.StoreAtRisk = api.LastGoodBackup(stores) != nil
 	}
-	if at, current := api.RestorePoint(stores); current {
-		risk.AtMost = api.MaxLogLag
-	} else if !at.IsZero() {
-		risk.AtMost = max(f.now.Sub(at), time.Second)
-	}
+	risk.AtMost = api.WritesAtRisk(stores, f.now)
 	if good := api.LastGoodBackup(stores); good != nil {
 		risk.Dump = good.Dump
 	}

@@ -26,7 +26,7 @@ func volumeMetrics(all []api.VolumeData) (out []*VolumeMetrics) {
 		}
 		var lastGood time.Time
 		if b := api.LastGoodBackup(d.Backups); b != nil {
-			lastGood = b.LastGood
+			lastGood = b.SafeUntil()
 		}
 		m := byKey[k]
 		if m == nil {

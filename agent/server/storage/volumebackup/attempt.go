@@ -82,12 +82,12 @@ func (r *run) backUp(ctx context.Context, from *source, node *api.Node, call nod
 		return nil, r.failed(err)
 	}
 	r.backups = slices.Insert(r.backups, 0, m)
-	r.step(backupstate.Succeeded{Latest: r.summary(m), At: r.now()})
+	r.step(backupstate.Succeeded{Latest: r.summary(m), At: r.now(), Pace: from.paceAfter(where(r.backups, repo.holds))})
 	r.decided = r.acceptsLoss
 	if err := r.save(ctx); err != nil {
 		return m, err
 	}
-	if r.status.CheckError != "" { // Keep the old backups while the repository can't be checked.
+	if r.quick || r.status.CheckError != "" { // Keep the old backups until the repository has been checked.
 		return m, nil
 	}
 	err = r.deleteExpired(ctx, repo)
@@ -137,6 +137,7 @@ func (r *run) newManifest(repo repository, from *source, node *api.Node) *manife
 		Job:    from.job.Name, Task: from.task.Name, Slot: from.slot,
 		Host: from.onHost(), Lineage: r.volume.Lineage, Restore: r.volume.Restore, NodeID: node.ID, repository: repo,
 		Ancestry: r.store.ancestry, Keep: from.policy.Keep, Unscheduled: r.unscheduled(from.policy),
+		Unchecked: r.quick, format: r.format,
 	}
 	m.Source.Label = from.label
 	m.Copy = api.CopyRecord{ID: v.ID, Replaces: v.Replaces}
@@ -144,6 +145,10 @@ func (r *run) newManifest(repo repository, from *source, node *api.Node) *manife
 		m.Loader = loaderFor(from.policy.Command)
 	}
 	m.Expires = m.Time.Add(from.lifetimeAt(m.Time, where(r.backups, repo.holds)))
+	if r.thinned {
+		m.Spacing = from.ownEvery
+		m.Expires = m.Time.Add(minLifetime)
+	}
 	m.Since = m.Time
 	for _, o := range r.backups {
 		m.Sequence = max(m.Sequence, o.Sequence+1)
@@ -204,6 +209,10 @@ func (r *run) copy(ctx context.Context, m *manifest, from *source, call nodeCall
 	m.Paused, m.Moment = result.Paused, result.Moment
 	m.Flushed, m.Finished = result.Flushed, result.Finished
 	m.Root = result.Root
+	m.Busy = result.Busy
+	if r.resting != nil {
+		m.Unchanged = r.resting()
+	}
 	progress(api.VolumeBackupProgress{Stage: api.BackupChecking})
 	if err := r.accept(ctx, h, m, earlier); err != nil {
 		return nil, err
@@ -231,7 +240,9 @@ func (r *run) accept(ctx context.Context, h *backup.Handler, m *manifest, earlie
 }
 
 func (r *run) checkNew(ctx context.Context, m *manifest, earlier []*manifest) error {
-	// Each run of restic spends half a second on its key, so these two run side by side.
+	if m.Unchecked {
+		return nil
+	}
 	empty := make(chan error, 1)
 	go func() { empty <- m.repository.checkNotEmpty(ctx, m) }()
 	err := m.repository.check(ctx, append(earlier, m), "")

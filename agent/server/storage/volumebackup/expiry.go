@@ -30,10 +30,37 @@ func lifetime(p api.VolumeBackupPolicy) time.Duration {
 	return min(p.Every, maxLifetime/keep) * keep
 }
 
+// Of the backups that follow a volume's changes, all stay for minLifetime, and then one for each hour of a day.
+const (
+	minLifetime = 15 * time.Minute
+	hoursKept   = 24
+)
+
+// thin sets the expiry of the backups that have a Spacing. Each stays for as long as it is the one that has the volume
+// as it was at a full hour, or at one of the last Keep multiples of its Spacing. These times are the same for all
+// volumes, so the backups of an instance go by whole moments. And data that was there for days stays, however quickly
+// it came. The backups must be sorted newest first.
+func thin(backups []*manifest) {
+	replaced := map[string]time.Time{} // by repository
+	for _, m := range backups {
+		until, ok := replaced[m.repository.name]
+		replaced[m.repository.name] = m.Time
+		if m.Spacing == 0 {
+			continue
+		}
+		tiers := []api.VolumeBackupPolicy{{Every: time.Hour, Keep: hoursKept}, {Every: m.Spacing, Keep: m.Keep}}
+		for _, keep := range tiers {
+			if last := until.Add(-1).Truncate(keep.Every); ok && !last.Before(m.Time) {
+				m.Expires = api.Latest(m.Expires, last.Add(lifetime(keep)))
+			}
+		}
+	}
+}
+
 // unscheduled reports whether a backup that starts now is earlier than its policy asks for.
 func (r *run) unscheduled(p api.VolumeBackupPolicy) bool {
 	own := where(r.backups, repository{r.store, r.status.Repository}.holds)
-	return len(own) > 0 && r.now().Sub(own[0].Time).Abs() < p.Every
+	return !r.thinned && len(own) > 0 && r.now().Sub(own[0].Time).Abs() < p.Every
 }
 
 // checkLimit refuses an unscheduled backup if the volume has too many. It never holds up the schedule.
@@ -106,6 +133,7 @@ func (r *run) expire(ctx context.Context, selected []*manifest,
 			continue
 		}
 		m.Expires = at
+		m.Spacing = 0
 		content, err := m.encode()
 		if err == nil {
 			err = repo.put(ctx, m.file(), content)
@@ -125,6 +153,7 @@ func (r *run) deleteExpired(ctx context.Context, repo repository) error {
 	if len(backups) == 0 || backups[0].Damaged {
 		return nil
 	}
+	thin(backups)
 	return r.readers.unlessRead(repo.name, func() error {
 		staying := retained(backups, max(backups[0].Keep, 1), r.now())
 		if err := repo.retain(ctx, backups, staying); err != nil {

@@ -16,7 +16,14 @@ import (
 // manifestFormat has the changes to manifest. Its number also covers what the manifest leads to: the repository, its
 // password and a database's log. Only the manifest's own place and seal can never change, so that every build can read
 // the number.
-var manifestFormat stored.Format
+var manifestFormat = stored.Format{
+	{ // with FSM version 2
+		stored.AddedOptional[manifest]("Busy"),
+		stored.Added[manifest]("Spacing"),
+		stored.Added[manifest]("Unchecked"),
+		stored.Added[manifest]("Unchanged"),
+	},
+}
 
 // manifest is the record of a backup. It is sealed with the recovery key.
 type manifest struct {
@@ -42,7 +49,13 @@ type manifest struct {
 	Log              *logBase `json:",omitempty"`
 	System           uint64   `json:",omitempty"` // see backupstate.Latest
 
-	format     int // as it was read; 0 for a new backup
+	Busy      time.Duration `json:",omitempty"` // see rpc.BackupResult
+	Spacing   time.Duration `json:",omitempty"` // if set, it may last beyond the Expires that is stored; see thin
+	Unchecked bool          `json:",omitempty"` // the whole repository was not checked after it; see checkInterval
+	// Unchanged has the volumes that sat out this backup's pause, each with the Moment of its own latest backup.
+	Unchanged map[string]string `json:",omitempty"`
+
+	format     int // as it was read, or as all servers can read it; 0 for the latest
 	repository repository
 	// whileRunning is only set in the result for "latest". It is the newest backup without AfterStop, if there is one.
 	whileRunning *manifest

@@ -53,7 +53,7 @@ func (s *Service) PlanNodeRecovery(ctx context.Context, node string) (*api.NodeR
 			r.plan.Steps = append(r.plan.Steps, r.stepFor(ctx, b))
 		}
 	}
-	r.chooseMoments()
+	r.chooseMoments(ctx)
 	r.plan.Locked = r.state.LockedBy(r.plan.NodeID)
 	r.addUnbound(seen)
 	r.chooseNodes(s.dispatcher.Directory(l).Loads(time.Now()))

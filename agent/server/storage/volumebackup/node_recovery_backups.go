@@ -56,7 +56,7 @@ func (r *nodeRecovery) usableBackups(ctx context.Context,
 }
 
 // chooseMoments gives each restore its backup. The volumes that share their pauses get the latest one that all have.
-func (r *nodeRecovery) chooseMoments() {
+func (r *nodeRecovery) chooseMoments(ctx context.Context) {
 	found := findSources(r.state)
 	warned := map[string]bool{} // by the first volume of a set
 	for i := range r.plan.Steps {
@@ -65,7 +65,8 @@ func (r *nodeRecovery) chooseMoments() {
 			continue
 		}
 		latest := r.past[step.Volume][0]
-		names, backups := r.sharePauses(step, found[fsm.VolumeKey{NodeID: r.plan.NodeID, Volume: step.Volume}])
+		from := found[fsm.VolumeKey{NodeID: r.plan.NodeID, Volume: step.Volume}]
+		names, backups := r.sharePauses(ctx, step, from)
 		if len(names) < 2 || r.restoreOf(step.Volume) != nil {
 			r.setBackup(step, latest)
 			continue
@@ -87,8 +88,9 @@ func (r *nodeRecovery) chooseMoments() {
 }
 
 // sharePauses returns the volumes that must be of one moment with that of a step, and the backups that each could get.
-// For one that has been restored or is being restored, that is only a stand-in for the backup that it has got.
-func (r *nodeRecovery) sharePauses(step *api.RecoveryStep, v *source) (names []string, backups [][]*manifest) {
+// For one that has been restored or is being restored, that is only the backup that it has got.
+func (r *nodeRecovery) sharePauses(ctx context.Context, step *api.RecoveryStep, v *source,
+) (names []string, backups [][]*manifest) {
 	if v == nil || !v.pauses() || v.empty(r.state) {
 		return nil, nil
 	}
@@ -101,12 +103,24 @@ func (r *nodeRecovery) sharePauses(step *api.RecoveryStep, v *source) (names []s
 			continue
 		}
 		if moment := r.chosenMoment(b); moment != "" {
-			names, backups = append(names, b.Volume), append(backups, []*manifest{{Moment: moment}})
+			names, backups = append(names, b.Volume), append(backups, []*manifest{r.backupAt(ctx, b, moment)})
 		} else if (joins || b.VolumeID == v.Ref.ID) && r.restores(b.Volume) {
 			names, backups = append(names, b.Volume), append(backups, r.past[b.Volume])
 		}
 	}
 	return names, backups
+}
+
+// backupAt returns a volume's backup of a moment. If the store doesn't tell, it returns a stand-in.
+func (r *nodeRecovery) backupAt(ctx context.Context, b api.VolumeBinding, moment string) *manifest {
+	if ctx, stores, end, err := r.begin(ctx); err == nil {
+		defer end()
+		f, _ := r.find(ctx, stores, api.NamespaceOf(b.Job)+":"+b.Volume, "")
+		if i := slices.IndexFunc(f.backups, func(m *manifest) bool { return m.Moment == moment }); i >= 0 {
+			return f.backups[i]
+		}
+	}
+	return &manifest{VolumeBackup: api.VolumeBackup{Volume: b.Volume}, Moment: moment}
 }
 
 func (r *nodeRecovery) restores(volume string) bool {
@@ -146,6 +160,13 @@ func (r *nodeRecovery) setBackup(step *api.RecoveryStep, m *manifest) {
 		step.To, step.ToName = step.Move.To, step.Move.ToName
 		step.Until = step.Move.Backup.Time
 	}
-	step.Lost = max(0, r.replica.Time().Sub(step.Until))
+	safe := step.Until
+	row, _ := r.state.BackedUpVolumeAt(r.plan.NodeID, step.Volume)
+	for _, s := range row.Stores {
+		if s.LastID == m.ID && step.Until.Equal(m.Time) {
+			safe = api.Latest(safe, s.Watch.Unchanged)
+		}
+	}
+	step.Lost = max(0, r.replica.Time().Sub(safe))
 	step.Warnings = append(step.Warnings, view.OlderDataWarnings(r.state, m.namespace(), m.Volume, step.Until)...)
 }

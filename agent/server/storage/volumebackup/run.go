@@ -37,6 +37,11 @@ type run struct {
 
 	acceptsLoss bool // the user wants a backup even if the database has started over, or was rolled back
 	excusable   bool // see backupstate.Failed
+	thinned     bool // the schedule makes the backup, and the volume is watched
+	quick       bool // the backup only adds the changes; see checkInterval
+	// resting, if set, is called after the pause. It returns the value of manifest.Unchanged.
+	resting func() map[string]string
+	format  int // of new manifests
 }
 
 func (r *run) step(e backupstate.Event) { r.status = backupstate.Step(r.status, e) }
@@ -85,6 +90,7 @@ func errVolumeChanged() error { return failure("the volume or its job has change
 func (s *Service) newRun(v fsm.BackedUpVolume, to store) *run {
 	status, _ := v.Store(to.to)
 	return &run{store: to, volume: v, onNode: currentCopy(s.replica.Snapshot(), v),
+		format: min(int(s.replica.FSMVersion()), manifestFormat.Latest()),
 		status: status, readers: &s.readers, now: s.replica.Time,
 		follower: func() *follower { return s.follower(logKeyOf(v, to.to)) },
 		apply: func(c fsm.Body) error {
@@ -121,8 +127,11 @@ func (s *Service) runDue(ctx context.Context, v fsm.BackedUpVolume, from *source
 		}
 		s.dispatcher.AwaitNode(ctx, from.NodeID)
 		_, unreachable := s.dispatcher.WorkerOf(from.NodeID)
-		if unreachable != nil && r.now().Before(backupDeadline(r.status)) {
+		if unreachable != nil && r.now().Before(backupDeadline(from, r.status)) {
 			return unreachable // The node may be restarting.
+		}
+		for _, each := range runs {
+			each.thinned = from.watched
 		}
 		if refused := r.checkLimit(from); refused != nil {
 			_ = r.failed(refused)
@@ -145,6 +154,14 @@ func (r *run) save(ctx context.Context) error {
 		return public{err}
 	}
 	return nil
+}
+
+// prepare is sync, unless the run has the manifests already.
+func (r *run) prepare(ctx context.Context, namespace string) error {
+	if r.quick {
+		return nil
+	}
+	return r.sync(ctx, namespace)
 }
 
 // sync reads the manifests, and corrects the status by them. The namespace is empty if it is unknown.

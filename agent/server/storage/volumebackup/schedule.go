@@ -29,7 +29,7 @@ const (
 )
 
 // nextBackup returns when a backup should start if the volume is ready.
-func nextBackup(s backupstate.Store) time.Time {
+func nextBackup(from *source, s backupstate.Store) time.Time {
 	switch s.State() {
 	case backupstate.StateFinal:
 		return s.Stopped
@@ -40,13 +40,16 @@ func nextBackup(s backupstate.Store) time.Time {
 	case backupstate.StateDamaged:
 		return s.FailedAt.Add(min(s.Every, damageDelay))
 	}
+	if s.Watch.Pace > 0 && from.follows {
+		return api.Latest(api.Earliest(s.SafeUntil().Add(s.Every), s.LastGood.Add(maxWithoutBackup)), s.Since)
+	}
 	return api.Latest(s.LastGood.Add(s.Every), s.Since)
 }
 
 // backupDeadline returns when a backup starts even if the volume isn't ready. The attempt will then probably fail, but
 // its error tells the user why there is no backup.
-func backupDeadline(s backupstate.Store) time.Time {
-	due := nextBackup(s)
+func backupDeadline(from *source, s backupstate.Store) time.Time {
+	due := nextBackup(from, s)
 	switch s.State() {
 	case backupstate.StateFinal:
 		return due.Add(patience)
@@ -66,10 +69,10 @@ func backupDue(state *fsm.Snapshot, v *source, s backupstate.Store, now time.Tim
 	switch {
 	case !row.TakesBackups(s):
 		return false
-	case now.Before(nextBackup(s)):
+	case now.Before(nextBackup(v, s)):
 		return now.Sub(s.LastGood) > firstRetry && v.ready(state) && v.lacksCommonMoment(state, s)
 	}
-	overdue := !now.Before(backupDeadline(s))
+	overdue := !now.Before(backupDeadline(v, s))
 	if !s.Stopped.IsZero() {
 		return v.stopped(state) && (overdue || v.check(state) == nil)
 	}
@@ -91,6 +94,7 @@ type scheduleLoop struct {
 	stores func() []string
 	// work does what is due for a volume in a store. The source is nil if no job asks for backups anymore.
 	work       func(ctx context.Context, v fsm.BackedUpVolume, from *source, to string) error
+	look       func(ctx context.Context, v fsm.BackedUpVolume, from *source, to string) error // for changes
 	followLogs func(context.Context, *sync.WaitGroup, fsm.BackedUpVolume, *source)
 	baseDue    func(fsm.BackedUpVolume, *source, backupstate.Store) bool
 
@@ -141,8 +145,12 @@ func (l *scheduleLoop) advance(ctx context.Context, state *fsm.Snapshot, v fsm.B
 	compared, _ := l.compared.Load(key)
 	needsSync := !s.Synced || s.CheckError != "" || (current.copyID != "" && compared != current)
 	due := needsSync || readBackDue(s, now) || backupDue(state, from, s, now) || l.baseDue(v, from, s)
+	work := l.work
 	if !due {
-		return
+		if !lookDue(state, from, s, now) {
+			return
+		}
+		work = l.look
 	}
 	if _, busy := l.busy.LoadOrStore(key, true); busy {
 		return
@@ -150,7 +158,7 @@ func (l *scheduleLoop) advance(ctx context.Context, state *fsm.Snapshot, v fsm.B
 	l.running.Go(func() {
 		defer l.busy.Delete(key)
 		newSettings := l.Watch(fsm.TableSettings)
-		if err := l.work(ctx, v, from, s.To); err != nil {
+		if err := work(ctx, v, from, s.To); err != nil {
 			delay := firstRetry + min(l.Now().Sub(now), time.Hour) // A long attempt has cost the store more.
 			signal.Wait(ctx, newSettings, time.Now().Add(delay))
 			return

@@ -154,7 +154,7 @@ func TestOnlyAttemptsThatReachTheNodeBackOff(t *testing.T) {
 		var minutes []float64
 		for range 6 {
 			fails(t, fail(r, failure("no luck")), "no luck")
-			minutes = append(minutes, nextBackup(r.status).Sub(r.status.FailedAt).Minutes())
+			minutes = append(minutes, nextBackup(&source{}, r.status).Sub(r.status.FailedAt).Minutes())
 		}
 		equal(t, "delays", fmt.Sprint(minutes), want)
 	}

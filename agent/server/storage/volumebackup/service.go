@@ -59,8 +59,9 @@ type Service struct {
 	transfers, restores, downloads share.ByRoot
 	listings                       share.Pool // by caller
 
-	followers sync.Map // *follower by logKey; only on the leader
-	logPools  sync.Map // *share.ByRoot by store
+	lastListed sync.Map // listed by workKey
+	followers  sync.Map // *follower by logKey; only on the leader
+	logPools   sync.Map // *share.ByRoot by store
 }
 
 // New returns the service.
@@ -73,7 +74,7 @@ func New(r *replica.Replica, keyring *keyring.Service, audit *audit.Service, dis
 // Lead runs the backups, checks and rehearsals when they are due.
 func (s *Service) Lead(l *replica.Leadership) {
 	schedule := &scheduleLoop{State: s.replica.LoopState("volume-backup"), stores: s.addresses, work: s.runDue,
-		followLogs: s.followLogs, baseDue: s.baseDue}
+		look: s.backUpChanges, followLogs: s.followLogs, baseDue: s.baseDue}
 	l.Go(schedule.Run)
 	l.Go(s.verifySuspects)
 	l.Go(s.rehearseWhenDue)
@@ -165,7 +166,10 @@ func (s *Service) withTurns(ctx context.Context, namespace string, turns []strin
 	if len(turns) == 0 {
 		return inPool(ctx, &s.transfers, api.RootNamespace(namespace), work)
 	}
-	return withPoolUnit(ctx, &s.volumes, turns[0], share.Each(1), func() error {
-		return s.withTurns(ctx, namespace, turns[1:], work)
-	})
+	return s.withTurn(ctx, turns[0], func() error { return s.withTurns(ctx, namespace, turns[1:], work) })
+}
+
+// withTurn is for work on a lineage's row that transfers nothing.
+func (s *Service) withTurn(ctx context.Context, turn string, work func() error) error {
+	return withPoolUnit(ctx, &s.volumes, turn, share.Each(1), work)
 }

@@ -7,6 +7,7 @@ import (
 	"cube/agent/server/core/view"
 	"cube/api"
 	"cube/fsm"
+	"cube/fsm/backupstate"
 	"cube/internal/model"
 )
 
@@ -26,6 +27,8 @@ type source struct {
 	// if there are no others. Only findSources sets it.
 	together []*source
 	ownEvery time.Duration // policy.Every as its job has it; see shareSchedule
+	// follows means that the volume is backed up when it has changed. Its companions then are too, and are watched.
+	follows, watched bool
 }
 
 func (v *source) instance() string { return api.InstanceName(v.job.Name, v.task.Name, v.slot) }
@@ -83,9 +86,12 @@ func (found sources) addOrphan(s *fsm.Snapshot, v fsm.BackedUpVolume) {
 	if usesWithoutBackup(s.Job(w.Job).ForSlot(w.Slot), v.Volume) {
 		return
 	}
-	found[v.VolumeKey] = &source{VolumeHome: v.VolumeHome, job: &api.Job{Name: w.Job}, task: &api.Task{Name: w.Task},
+	orphan := &source{VolumeHome: v.VolumeHome, job: &api.Job{Name: w.Job}, task: &api.Task{Name: w.Task},
 		slot: w.Slot, policy: atRest(every, w.Keep), host: w.Host, label: s.VolumeAt(v.NodeID, v.Volume).VolumeLabel}
-	found[v.VolumeKey].noteBorrowers(s)
+	orphan.noteBorrowers(s)
+	wasWatched := func(store backupstate.Store) bool { return store.Watch.Pace > 0 }
+	orphan.follows = orphan.lent && slices.ContainsFunc(v.Stores, wasWatched)
+	found[v.VolumeKey] = orphan
 }
 
 // noteBorrowers keeps up the schedule of a stopped job for as long as another job writes to its volume.
@@ -199,6 +205,7 @@ func (found sources) add(s *fsm.Snapshot, v source, volume string) {
 		v.policy = atRest(v.policy.Every, v.policy.Keep)
 	}
 	v.noteBorrowers(s)
+	v.follows = v.active && v.policy.FollowsChanges() && s.FSMVersion() >= watchVersion
 	if o := found[v.VolumeKey]; o == nil || v.outranks(o) {
 		found[v.VolumeKey] = &v
 	}

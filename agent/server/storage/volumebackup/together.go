@@ -57,7 +57,9 @@ func (v *source) joinWith(o *source) {
 // shareSchedule gives the volume the shortest interval of those that it is copied with, and their longest pause.
 func (v *source) shareSchedule() {
 	v.ownEvery = v.policy.Every
+	v.watched = v.follows
 	for _, o := range v.together {
+		v.watched = v.watched || (o.follows && v.active)
 		v.policy.Every = min(v.policy.Every, o.policy.Every)
 		v.policy.MaxPause = max(v.policy.MaxPause, o.policy.MaxPause)
 	}
@@ -98,7 +100,7 @@ func (v *source) lacksCommonMoment(state *fsm.Snapshot, s backupstate.Store) boo
 	return slices.ContainsFunc(v.companions(state, s.To), func(row fsm.BackedUpVolume) bool {
 		other, _ := row.Store(s.To)
 		working := s.Failures+other.Failures == 0 && s.Damage+other.Damage == ""
-		return working && other.Synced && other.Moment != s.Moment
+		return working && other.Synced && other.LatestMoment() != s.LatestMoment()
 	})
 }
 
@@ -107,7 +109,7 @@ func (s *Service) backUpTogether(ctx context.Context, runs []*run, namespace str
 	progress func(api.VolumeBackupProgress)) (*manifest, error) {
 	joining := slices.Clone(runs[:1])
 	for _, r := range runs[1:] {
-		if r.sync(ctx, namespace) == nil && !r.status.Undecided().Any() { // Otherwise, its status says why.
+		if r.prepare(ctx, namespace) == nil && !r.status.Undecided().Any() { // Otherwise, its status says why.
 			joining = append(joining, r)
 		}
 	}
@@ -136,7 +138,7 @@ func otherMoments(p *api.Permissions, state *fsm.Snapshot, m *manifest, node str
 	}
 	for _, o := range v.together {
 		row, _ := state.BackedUpVolume(o.Ref)
-		fits := row.RestoredMoment == m.Moment && !o.active
+		fits := m.goesWith(o.Volume, row.RestoredMoment) && !o.active
 		if o != v && !fits && p.Sees(o.job.Name) {
 			warnings = append(warnings, wording.KeepsItsData(m.Job, o.fullName()))
 		}
@@ -144,17 +146,25 @@ func otherMoments(p *api.Permissions, state *fsm.Snapshot, m *manifest, node str
 	return warnings
 }
 
-// commonMoment returns one backup of each of the volumes, all from the latest pause that they share, or nil if there
-// is none. The backups of each volume must be sorted newest first.
+// goesWith reports whether another volume's backup of the given moment has that volume as it was in the pause of m.
+func (m *manifest) goesWith(volume, moment string) bool {
+	return moment != "" && (moment == m.Moment || moment == m.Unchanged[volume])
+}
+
+// commonMoment returns one backup of each of the volumes, which all count for the latest pause that they share, or nil
+// if there is none. The backups of each volume must be sorted newest first.
 func commonMoment(volumes [][]*manifest) []*manifest {
-	for _, first := range volumes[0] {
+	pauses := slices.Concat(volumes...)
+	slices.SortStableFunc(pauses, func(a, b *manifest) int { return b.Time.Compare(a.Time) })
+	for _, pause := range pauses {
 		var chosen []*manifest
 		for _, backups := range volumes {
-			if i := slices.IndexFunc(backups, func(m *manifest) bool { return m.Moment == first.Moment }); i >= 0 {
+			fits := func(m *manifest) bool { return pause.goesWith(m.Volume, m.Moment) }
+			if i := slices.IndexFunc(backups, fits); i >= 0 {
 				chosen = append(chosen, backups[i])
 			}
 		}
-		if first.Moment != "" && len(chosen) == len(volumes) {
+		if len(chosen) == len(volumes) {
 			return chosen
 		}
 	}
