@@ -49,6 +49,16 @@ func WithoutProgress(ctx context.Context) context.Context {
 // Progress reports that the work has completed a step. It is safe for concurrent use, and ctx need not have a limit.
 func Progress(ctx context.Context) { limitOf(ctx).advance(0) }
 
+// Timeout returns the shortest time that the work may go without progress. ok is false if ctx has no limit.
+func Timeout(ctx context.Context) (d time.Duration, ok bool) {
+	for l := limitOf(ctx); l != nil; l = l.outer {
+		if !ok || l.period < d {
+			d, ok = l.period, true
+		}
+	}
+	return d, ok
+}
+
 func limitOf(ctx context.Context) *limit {
 	l, _ := ctx.Value(limitKey{}).(*limit)
 	return l

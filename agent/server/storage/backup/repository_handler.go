@@ -37,7 +37,7 @@ const (
 	maxLocks    = 32 // restic holds one, and two while it renews it
 	// maxSmallFiles is how many files a node may add on top of one for each MiB. restic fills its packs to 16 MiB.
 	maxSmallFiles = 256
-	// maxBrokenReads is how many downloads in a row may break off. The store can't retry those, but restic does.
+	// maxBrokenReads is how many downloads in a row may fail part of the way. restic retries those.
 	maxBrokenReads = 8
 )
 

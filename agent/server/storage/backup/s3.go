@@ -7,14 +7,15 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"net"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"path"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -27,12 +28,11 @@ import (
 const (
 	maxResponse  = 4 << 20 // bytes, unless the response is a file; a page of a listing has at most 1,000 entries
 	maxListPages = 100     // guards against endless pagination
-	maxAttempts  = 4       // for each request; four connection timeouts still fit into listTimeout
 )
 
 // S3Config describes a folder in a bucket of an S3-compatible store.
 type S3Config struct {
-	Address string // s3://HOST/BUCKET or s3://HOST/BUCKET/FOLDER
+	Address string // s3://HOST/BUCKET or s3://HOST/BUCKET/FOLDER; with http://, the host must be private
 	// Region defaults to the region in the name of an AWS host, or else to us-east-1, which most stores without regions
 	// expect.
 	Region string
@@ -41,9 +41,10 @@ type S3Config struct {
 	Roots            *x509.CertPool // nil for the system's root certificates
 }
 
-// s3 is a Store in a bucket. It only uses HTTPS and doesn't follow redirects.
+// s3 is a Store in a bucket. It doesn't follow redirects.
 type s3 struct {
 	S3Config
+	scheme       string // https, unless the address asks for http
 	host, bucket string
 	folder       string // empty, or ends with a slash
 	lookup       minio.BucketLookupType
@@ -86,24 +87,48 @@ func newS3(c S3Config) *s3 {
 		finder.failure = errKeyLost
 	}
 	endpoint := url.URL{Scheme: "https", Host: strings.TrimSuffix(host, ":443")}
+	if strings.HasPrefix(c.Address, "http://") {
+		endpoint = url.URL{Scheme: "http", Host: strings.TrimSuffix(host, ":80")}
+	}
 	// Without a region, minio-go would ask the store for it, which needs another permission.
 	c.Region = cmp.Or(c.Region, s3utils.GetRegionFromURL(endpoint), "us-east-1")
-	s := &s3{S3Config: c, host: endpoint.Host, bucket: parts[0], lookup: bucketLookup(endpoint, parts[0]),
-		keys: finder}
+	s := &s3{S3Config: c, scheme: endpoint.Scheme, host: endpoint.Host, bucket: parts[0],
+		lookup: bucketLookup(endpoint, parts[0]), keys: finder}
 	for _, p := range parts[1:] {
 		s.folder += p + "/"
 	}
+	dialer, proxy := &net.Dialer{Timeout: 10 * time.Second}, http.ProxyFromEnvironment
+	if s.scheme == "http" {
+		dialer.Control = requirePrivate
+		proxy = nil // A proxy could pass the request on to any address.
+	}
 	s.transport = &http.Transport{
-		Proxy:                 http.ProxyFromEnvironment,
-		DialContext:           (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
+		Proxy:                 proxy,
+		DialContext:           dialer.DialContext,
 		TLSClientConfig:       &tls.Config{RootCAs: c.Roots},
 		TLSHandshakeTimeout:   30 * time.Second,
-		ResponseHeaderTimeout: time.Minute,
+		ResponseHeaderTimeout: maxSilence,
 		MaxIdleConnsPerHost:   2 * maxRequests,
 		IdleConnTimeout:       15 * time.Second, // AWS closes idle connections after about 20 seconds.
 		DisableCompression:    true,
 	}
 	return s
+}
+
+var errPublicAddress = errors.New("http:// is only for a store on a private network: for HTTPS, write s3://")
+
+// requirePrivate is a net.Dialer's Control. It sees the address that a name resolves to, each time.
+func requirePrivate(_, address string, _ syscall.RawConn) error {
+	to, err := netip.ParseAddrPort(address)
+	if err != nil {
+		return err
+	}
+	ip := to.Addr().Unmap()
+	shared := netip.MustParsePrefix("100.64.0.0/10") // RFC 6598, which VPNs such as Tailscale use
+	if !ip.IsPrivate() && !ip.IsLoopback() && !shared.Contains(ip) {
+		return errPublicAddress
+	}
+	return nil
 }
 
 // bucketLookup decides whether the bucket goes in the host name or in the path. The path needs no wildcard in DNS or in
@@ -142,7 +167,7 @@ func (s *s3) Files(ctx context.Context, folder string) ([]File, error) {
 
 func (s *s3) list(ctx context.Context, options minio.ListObjectsOptions, maxPages int) (files []File, _ error) {
 	options.FetchOwner = new(false)
-	transport := &listTransport{next: limitedTransport{s.transport, maxResponse}, maxPages: maxPages}
+	transport := &listTransport{next: retryTransport{next: s.transport}, maxPages: maxPages}
 	err := s.do(ctx, transport, func(client *minio.Core) error {
 		for file := range client.ListObjectsIter(ctx, s.bucket, options) {
 			switch {
@@ -162,65 +187,8 @@ func (s *s3) list(ctx context.Context, options minio.ListObjectsOptions, maxPage
 	return files, nil
 }
 
-func (s *s3) Get(ctx context.Context, name string, limit int64) (content []byte, _ error) {
-	if err := checkName(name); err != nil {
-		return nil, err
-	}
-	err := s.do(ctx, limitedTransport{s.transport, limit + maxResponse}, func(client *minio.Core) error {
-		body, _, _, err := client.GetObject(ctx, s.bucket, s.folder+name, minio.GetObjectOptions{})
-		if err != nil {
-			return err
-		}
-		defer body.Close()
-		content, err = readAtMost(body, limit)
-		return err
-	})
-	return content, err
-}
-
-func (s *s3) Open(ctx context.Context, name string, offset, length int64) (body io.ReadCloser, size int64, _ error) {
-	if err := checkName(name); err != nil {
-		return nil, 0, err
-	}
-	var options minio.GetObjectOptions
-	if length > 0 {
-		options.Set("Range", fmt.Sprintf("bytes=%d-%d", offset, offset+length-1))
-	} else if offset > 0 {
-		options.Set("Range", fmt.Sprintf("bytes=%d-", offset))
-	}
-	var info minio.ObjectInfo
-	var header http.Header
-	beyondEnd := false
-	err := s.do(ctx, downloadTransport{s.transport}, func(client *minio.Core) (err error) {
-		body, info, header, err = client.GetObject(ctx, s.bucket, s.folder+name, options)
-		beyondEnd = minio.ToErrorResponse(err).StatusCode == http.StatusRequestedRangeNotSatisfiable
-		return err
-	})
-	switch {
-	case beyondEnd && offset == 0:
-		return http.NoBody, 0, nil
-	case beyondEnd:
-		return nil, 0, errTooShort
-	case err != nil:
-		return nil, 0, err
-	}
-	var first, last int64
-	if _, err := fmt.Sscanf(header.Get("Content-Range"), "bytes %d-%d/%d", &first, &last, &size); err != nil {
-		size = info.Size
-	}
-	tooLong := length > 0 && info.Size > length
-	if first != offset || size < 0 || tooLong {
-		body.Close()
-		return nil, 0, errors.New("the store doesn't support reading a part of a file")
-	}
-	return body, size, nil
-}
-
-// Size doesn't use HEAD, whose errors have no body: a missing bucket would look like a missing file.
-func (s *s3) Size(ctx context.Context, name string) (int64, error) { return sizeOf(ctx, s, name) }
-
 func (s *s3) ResticLocation(folder string) string {
-	return "s3:https://" + path.Join(s.host, s.bucket, s.folder, folder)
+	return "s3:" + s.scheme + "://" + path.Join(s.host, s.bucket, s.folder, folder)
 }
 
 // checkName rejects names with "..", which some stores and proxies resolve.
@@ -235,7 +203,7 @@ func (s *s3) Delete(ctx context.Context, name string) error {
 	if err := checkName(name); err != nil {
 		return err
 	}
-	err := s.do(ctx, limitedTransport{s.transport, maxResponse}, func(client *minio.Core) error {
+	err := s.do(ctx, retryTransport{next: s.transport}, func(client *minio.Core) error {
 		err := client.RemoveObject(ctx, s.bucket, s.folder+name, minio.RemoveObjectOptions{})
 		if minio.ToErrorResponse(err).StatusCode == http.StatusOK { // minio-go only expects 204.
 			return nil
@@ -256,8 +224,8 @@ func (s *s3) do(ctx context.Context, transport http.RoundTripper, operation func
 		return err
 	}
 	client, err := minio.NewCore(s.host, &minio.Options{Creds: credentials.NewStaticV4(k.id, k.secret, k.token),
-		Secure: true, Transport: progressTransport{transport}, Region: s.Region, BucketLookup: s.lookup,
-		MaxRetries: maxAttempts})
+		Secure: s.scheme == "https", Transport: progressTransport{transport}, Region: s.Region, BucketLookup: s.lookup,
+		MaxRetries: 1}) // See retryTransport.
 	if err != nil {
 		return fmt.Errorf(`"to" has an invalid host: %w`, err)
 	}
@@ -284,34 +252,6 @@ func (t progressTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		resp.Body = stall.ReadCloser(r.Context(), resp.Body)
 	}
 	return resp, err
-}
-
-// limitedTransport limits the size of responses. minio-go would read them to the end.
-type limitedTransport struct {
-	next  http.RoundTripper
-	limit int64 // bytes
-}
-
-func (t limitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	resp, err := t.next.RoundTrip(r)
-	if err == nil {
-		resp.Body = http.MaxBytesReader(nil, resp.Body, t.limit)
-	}
-	return resp, err
-}
-
-// downloadTransport only limits the size of errors. The caller decides how much of a file to read.
-type downloadTransport struct{ next http.RoundTripper }
-
-func (t downloadTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	resp, err := t.next.RoundTrip(r)
-	if err != nil {
-		return resp, err
-	}
-	if resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusPartialContent {
-		resp.Body = http.MaxBytesReader(nil, resp.Body, maxResponse)
-	}
-	return resp, nil
 }
 
 // listTransport checks the pages of one listing. minio-go would ask for pages forever, and can mistake a web page for

@@ -33,6 +33,9 @@ func explainS3Error(err error, k keys, region string) error {
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
 		text += ": if the store uses a private CA, set ca"
 	}
+	if errors.Is(err, http.ErrSchemeMismatch) {
+		text += ": for a store without TLS on a private network, write http:// instead of s3://"
+	}
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		text = `the store's response is too large: check the address in "to"`
 	}

@@ -148,3 +148,17 @@ func roleKeys(cc *credentials.CredContext) (keys, error) {
 	}
 	return k, nil
 }
+
+// limitedTransport limits the size of responses. minio-go would read them to the end.
+type limitedTransport struct {
+	next  http.RoundTripper
+	limit int64 // bytes
+}
+
+func (t limitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	resp, err := t.next.RoundTrip(r)
+	if err == nil {
+		resp.Body = http.MaxBytesReader(nil, resp.Body, t.limit)
+	}
+	return resp, err
+}

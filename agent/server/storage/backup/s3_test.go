@@ -134,9 +134,6 @@ func TestS3Errors(t *testing.T) {
 		requests int32
 		respond  http.HandlerFunc
 	}{
-		"503 SlowDown: Reduce your request rate": {maxAttempts, func(w http.ResponseWriter, _ *http.Request) {
-			refuse(w, 503, "SlowDown", "Reduce your\nrequest rate.")
-		}},
 		"403 SignatureDoesNotMatch: check the keys in the backup block": {1,
 			func(w http.ResponseWriter, _ *http.Request) { refuse(w, 403, "SignatureDoesNotMatch", "") }},
 		"400 InvalidToken: bad token [redacted]": {1, func(w http.ResponseWriter, r *http.Request) {
@@ -152,7 +149,7 @@ func TestS3Errors(t *testing.T) {
 			w.Header().Set("X-Amz-Bucket-Region", "eu-west-1")
 			refuse(w, 301, "PermanentRedirect", "")
 		}},
-		"responded with a web page": {maxAttempts, func(w http.ResponseWriter, _ *http.Request) {
+		"responded with a web page": {1, func(w http.ResponseWriter, _ *http.Request) {
 			io.WriteString(w, "<html></html>")
 		}},
 		"exceeds 100 pages": {maxListPages, func(w http.ResponseWriter, _ *http.Request) {

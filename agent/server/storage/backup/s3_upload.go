@@ -76,16 +76,15 @@ func (s *s3) upload(ctx context.Context, name string, content io.ReaderAt, size 
 	if err := checkName(name); err != nil {
 		return err
 	}
-	return s.do(ctx, uploadTransport{limitedTransport{s.transport, maxResponse}, open}, func(client *minio.Core) error {
+	return s.do(ctx, retryTransport{next: uploadTransport{s.transport, open}}, func(client *minio.Core) error {
 		_, err := client.PutObject(ctx, s.bucket, s.folder+name, open(), size,
 			base64.StdEncoding.EncodeToString(md5Sum.Sum(nil)), hex.EncodeToString(shaSum.Sum(nil)),
-			minio.PutObjectOptions{})
+			minio.PutObjectOptions{DisableContentSha256: true}) // Without TLS, minio-go would sign it in chunks.
 		return err
 	})
 }
 
-// uploadTransport gives each attempt its own reader. minio-go rewinds one shared reader for a retry, while net/http may
-// still be reading it for the previous attempt.
+// uploadTransport gives each attempt its own reader, because net/http may still be reading that of the previous one.
 type uploadTransport struct {
 	next http.RoundTripper
 	open func() io.Reader

@@ -121,6 +121,8 @@ func (f *follower) resume(ctx context.Context, to store) error {
 	if name == "" {
 		return nil
 	}
+	ctx, cancel := walarchive.ForRound(ctx)
+	defer cancel()
 	x, err := to.archive(name).List(ctx)
 	if err != nil {
 		return err

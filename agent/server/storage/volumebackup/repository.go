@@ -132,7 +132,7 @@ func (r repository) delete(ctx context.Context, files ...string) error {
 }
 
 func (r repository) put(ctx context.Context, name string, content []byte) error {
-	ctx, cancel := untilStalled(ctx, listTimeout)
+	ctx, cancel := untilStalled(ctx, stallTimeout)
 	defer cancel()
 	if err := r.leads(ctx); err != nil {
 		return err

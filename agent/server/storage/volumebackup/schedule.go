@@ -25,7 +25,7 @@ const (
 	damageDelay = time.Hour
 	// One of readBackParts of the stored data is read every readBackInterval.
 	readBackInterval = 24 * time.Hour
-	readBackParts    = 7
+	readBackParts    = 30
 )
 
 // nextBackup returns when a backup should start if the volume is ready.

@@ -22,8 +22,9 @@ import (
 )
 
 const (
-	maxPiece     = 16 << 20    // bytes before compression
-	storeTimeout = time.Minute // without progress
+	maxPiece = 16 << 20 // bytes before compression
+	// These count the time without progress. The first is long, so that a restore outlasts a store that stumbles.
+	storeTimeout, roundTimeout = 15 * time.Minute, time.Minute
 	// minMerged is the least number of pieces that are worth downloading to make one of them.
 	minMerged = 4
 	// attempts is how often a reader looks for a piece. A merge may have replaced it meanwhile.
@@ -64,8 +65,15 @@ func (e *BrokenError) Error() string {
 }
 
 func untilStalled(ctx context.Context) (context.Context, context.CancelFunc) {
-	return stall.WithTimeout(ctx, storeTimeout, errors.New("the store does not respond"))
+	return stall.WithTimeout(ctx, storeTimeout, errNoResponse)
 }
+
+// ForRound shortens the wait for the store, for work that is repeated every few seconds anyway.
+func ForRound(ctx context.Context) (context.Context, context.CancelFunc) {
+	return stall.WithTimeout(ctx, roundTimeout, errNoResponse)
+}
+
+var errNoResponse = errors.New("the store does not respond")
 
 func (a Archive) put(ctx context.Context, p piece, data []byte) error {
 	ctx, cancel := untilStalled(ctx)
@@ -297,10 +305,12 @@ func (x Index) where(keep func(piece) bool) []piece {
 	return slices.DeleteFunc(slices.Clone(x.pieces), func(p piece) bool { return !keep(p) })
 }
 
-// Merge joins small pieces of the same hour. Otherwise, each day would add 17,280 files. It returns a *BrokenError if
-// it comes across damage, and must not overlap with Trim.
+// Merge joins small pieces of the same hour. Otherwise, each day would add 17,280 files. It leaves those that the log
+// may still add to, so that each byte is only merged once. It returns a *BrokenError if it comes across damage, and
+// must not overlap with Trim.
 func (x Index) Merge(ctx context.Context) error {
 	run, err := x.piecesFrom(x.start())
+	var before time.Time // the moment that the pieces before run reach
 	for len(run) > 0 && err == nil {
 		hour := run[0].until.Truncate(time.Hour)
 		n := 1 // how many pieces to merge
@@ -311,22 +321,30 @@ func (x Index) Merge(ctx context.Context) error {
 			}
 			n++
 		}
+		if n == len(run) { // An idle database only adds empty pieces, and each makes the earlier ones useless.
+			useless := func(p piece) bool { return p.start == p.end && p.until.Before(run[n-1].until) }
+			return x.archive.delete(ctx, x.where(useless))
+		}
 		merged := piece{run[0].start, run[n-1].end, run[n-1].until}
 		parts := x.where(func(p piece) bool {
 			covered := p.start >= merged.start && p.end <= merged.end && !p.until.After(merged.until)
 			return covered && p != merged
 		})
 		if len(parts) >= minMerged {
-			err = x.replace(ctx, parts, merged)
+			// Open would also download the piece that ends where this one starts.
+			source := &reader{ctx: ctx, archive: x.archive, pieces: run[:n],
+				read: piece{end: merged.start, until: before}}
+			err = x.replace(ctx, parts, merged, source)
 		}
+		before = merged.until
 		run = run[n:]
 	}
 	return err
 }
 
-func (x Index) replace(ctx context.Context, parts []piece, merged piece) error {
+func (x Index) replace(ctx context.Context, parts []piece, merged piece, source io.Reader) error {
 	data := make([]byte, merged.end-merged.start)
-	if _, err := io.ReadFull(x.Open(ctx, merged.start), data); err != nil {
+	if _, err := io.ReadFull(source, data); err != nil {
 		return err
 	}
 	if err := x.archive.put(ctx, merged, data); err != nil {

@@ -93,14 +93,36 @@ func TestArchiveKeepsTheLog(t *testing.T) {
 	}
 }
 
-func TestMergeLeavesAPieceForEachHour(t *testing.T) {
+// countingStore counts how often each file is read.
+type countingStore struct {
+	backup.Store
+	reads map[string]int
+}
+
+func (s countingStore) Get(ctx context.Context, name string, limit int64) ([]byte, error) {
+	s.reads[name]++
+	return s.Store.Get(ctx, name, limit)
+}
+
+func TestMergeReadsEachPieceOnce(t *testing.T) {
 	h := newHistory(t, 0)
-	for i := range 50 {
+	store := countingStore{h.Store, map[string]int{}}
+	h.Store = store
+	for i := range 90 { // three hours, and the first piece of the fourth
 		must(0, h.grow(h.writer, i%2*100))
+		must(0, h.index().Merge(h.ctx))
 	}
-	must(0, h.index().Merge(h.ctx))
-	if len(h.index().pieces) != 2 {
+	for range 90 { // three idle hours
+		must(0, h.grow(h.writer, 0))
+		must(0, h.index().Merge(h.ctx))
+	}
+	if len(h.index().pieces) != 5 {
 		t.Errorf("got %v", h.index().pieces)
+	}
+	for name, n := range store.reads {
+		if n > 1 {
+			t.Errorf("%s was read %d times", name, n)
+		}
 	}
 }
 
@@ -114,6 +136,8 @@ func TestDamageNamesTheLastMoment(t *testing.T) {
 		for range 5 {
 			must(0, h.grow(h.writer, 100))
 		}
+		h.now = h.now.Add(time.Hour) // Only hours that have ended are merged.
+		must(0, h.grow(h.writer, 100))
 		p := h.index().pieces
 		must(0, damage(filepath.Join(h.dir, h.file(p[3])), filepath.Join(h.dir, h.file(p[4]))))
 		x := h.index()

@@ -80,6 +80,8 @@ func (w *Writer) Copy(ctx context.Context, read ReadFunc, flushed pgwal.LSN, at 
 	if done {
 		p.until = at
 	}
+	ctx, cancel := ForRound(ctx)
+	defer cancel()
 	if err := w.Archive.put(ctx, p, added); err != nil {
 		return false, err
 	}
