@@ -85,9 +85,19 @@ func (t *Task) Container(part string) *Task {
 	return nil
 }
 
-// ImageUsers returns the names of the containers whose VOLUMEs must be declared; see Container. It leaves out sidecars
-// and hooks that use the task's own image. The task already declares that image's volumes, and they need not mount
-// them.
+// UnmountedIn returns the VOLUMEs of the task's image whose files last in the main container, but not in a sidecar or
+// hook with the same image.
+func (t *Task) UnmountedIn(p *TaskPart) []string {
+	if p.ImageIn(t) != t.Image {
+		return nil
+	}
+	return slices.DeleteFunc(p.AsTask(t).Undeclared(t.ImageVolumes), func(path string) bool {
+		return !slices.ContainsFunc(t.LastingMounts(), func(r VolumeRequest) bool { return r.Destination == path })
+	})
+}
+
+// ImageUsers returns the names of the containers whose images must be read; see Container. It leaves out sidecars and
+// hooks that use the task's own image. See UnmountedIn for those.
 func (t *Task) ImageUsers() []string {
 	parts := []string{""}
 	for _, p := range t.Parts {

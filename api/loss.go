@@ -35,6 +35,7 @@ const (
 	LossTakenOver  LossKind = "taken-over"  // a file from another Git repository gets the job and its data
 	LossDowngrade  LossKind = "downgrade"   // a revert takes a database off the image that has worked on its data
 	LossStore      LossKind = "store"       // the cluster gives up a backup store, or some of the backups in it
+	LossPassedOver LossKind = "passed-over" // a volume without data gets older data than its latest backup has
 	LossSetting    LossKind = "setting"     // the settings lose a webhook, a provider or eab_key
 
 	// LossSecondWriter means that an instance may still write to the copy that is given up. It needs Consent.Off.
@@ -61,7 +62,7 @@ type Loss struct {
 	Store     string    `json:",omitempty"` // for LossStore
 	Keep      int       `json:",omitempty"` // for LossStore, if it stays: the lower number of backups to keep
 	Trashed   string    `json:",omitempty"` // the ID of the copy, if it is in the trash
-	Since     time.Time `json:",omitzero"`  // for LossReplaced: the time of the backup
+	Since     time.Time `json:",omitzero"`  // for LossReplaced and LossPassedOver: the time of the backup
 	PerNode   bool      `json:",omitempty"` // for LossRenamed: see VolumePerNode
 	Permanent bool      `json:",omitempty"` // the data doesn't go to the trash
 	// Subpath is the part of the volume that a LossCovered hides. With Given, the job has the new content. A single

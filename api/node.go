@@ -74,6 +74,8 @@ type Node struct {
 	// MovingVolumes lists the volumes that tasks cannot use on this node because they are being moved. See
 	// VolumeMove.Locks.
 	MovingVolumes []string `json:",omitempty"`
+	// OutdatedVolumes lists the volumes that tasks cannot write to, because their backups have newer data.
+	OutdatedVolumes []string `json:",omitempty"`
 	// EdgeRecords lists the DNS records that the leader manages for the node.
 	EdgeRecords []EdgeRecord `json:",omitempty"`
 	// Restored means that the node has not registered since the cluster was restored.

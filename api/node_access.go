@@ -133,6 +133,8 @@ func (n *Node) LacksVolume(j *Job, r *VolumeRequest) Reason {
 		return reason.VolumeOnHost.New(r.Source)
 	case v.Emptied:
 		return reason.VolumeEmptied.New(r.Source)
+	case slices.Contains(n.OutdatedVolumes, r.Source) && !r.Reads():
+		return reason.VolumeOutdated.New(r.Source)
 	case v.ReadOnly && !r.Reads():
 		return reason.VolumeReadOnly.New(r.Source)
 	}

@@ -12,7 +12,7 @@ import (
 // leader.
 const (
 	MissedSkip = "skip" // skip them
-	MissedRun  = "run"  // run only the most recent missed launch
+	MissedRun  = "run"  // run only the most recent one, unless it was due before a restored cluster resumed
 )
 
 // Periodic configures a job to run on a schedule. Each launch creates a child job with the same specification. The
@@ -23,8 +23,8 @@ type Periodic struct {
 	Crons    []string
 	TimeZone string `json:",omitempty"` // IANA name; defaults to UTC
 	// ProhibitOverlap skips a launch while an earlier run is unfinished. It defaults to true.
-	ProhibitOverlap *bool `json:",omitempty"`
-	OnMissed        string
+	ProhibitOverlap *bool  `json:",omitempty"`
+	OnMissed        string // the servers set the default at submission
 }
 
 // AllowsOverlap reports whether a run may start while an earlier one is unfinished.
@@ -118,9 +118,6 @@ func (p *Periodic) canonicalize() {
 	if !p.AllowsOverlap() {
 		p.ProhibitOverlap = nil
 	}
-	if p.OnMissed == "" {
-		p.OnMissed = MissedSkip
-	}
 	for i, line := range p.Crons {
 		p.Crons[i] = strings.Join(strings.Fields(line), " ")
 	}
@@ -145,7 +142,7 @@ func (j *Job) validateLaunches() error {
 		return inBlock("periodic", errorAt("crons", `crons is required: specify cron expressions, such as ["30 2 * * *"]`))
 	case len(p.Crons) > maxCrons:
 		return inBlock("periodic", tooMany("crons", "crons", maxCrons, len(p.Crons)))
-	case p.OnMissed != MissedSkip && p.OnMissed != MissedRun:
+	case p.OnMissed != "" && p.OnMissed != MissedSkip && p.OnMissed != MissedRun:
 		return inBlock("periodic", notOneOf("on_missed", p.OnMissed, MissedSkip, MissedRun))
 	}
 	if _, err := cron.LoadZone(p.TimeZone); err != nil {

@@ -64,7 +64,7 @@ func (r RootCertificates) Pool() *x509.CertPool {
 
 // BackupStore is a directory or a bucket that gets the backups of the cluster and of its volumes.
 type BackupStore struct {
-	To    string `hcl:"to"`                               // required: an absolute path, or s3://HOST/BUCKET/FOLDER
+	To    string `hcl:"to"`                               // required: an absolute path, or an s3:// or http:// URL
 	Every string `json:",omitempty" hcl:"every,optional"` // the time between backups of the cluster, such as "1h"
 	Keep  *int   `json:",omitempty" hcl:"keep,optional"`  // the number of those to keep
 

@@ -130,7 +130,10 @@ func (s *Settings) checkBackups() error {
 }
 
 // IsBucket reports whether the store is not a directory.
-func (b BackupStore) IsBucket() bool { return strings.HasPrefix(b.To, "s3://") }
+func (b BackupStore) IsBucket() bool { return strings.HasPrefix(b.To, "s3://") || b.IsPlainHTTP() }
+
+// IsPlainHTTP reports whether the store is a bucket that is reached without TLS, on a private network.
+func (b BackupStore) IsPlainHTTP() bool { return strings.HasPrefix(b.To, "http://") }
 
 func (b BackupStore) check() error {
 	switch {
@@ -142,6 +145,8 @@ func (b BackupStore) check() error {
 		return fmt.Errorf(`"keep" must be between 1 and %d, got %d`, maxBackupsKept, b.Kept())
 	case !b.IsBucket() && b != (BackupStore{To: b.To, Every: b.Every, Keep: b.Keep}):
 		return errors.New("keys, region and ca cannot be used with a directory")
+	case b.IsPlainHTTP() && b.CA != "":
+		return errors.New("ca cannot be used with http://: for HTTPS, write s3://")
 	case !regexp.MustCompile(`^[\w.-]*$`).MatchString(b.Region):
 		return fmt.Errorf("region must be a name such as eu-west-1, got %.40q", b.Region)
 	case b.AccessKeyID == "" && b.SecretAccessKey != "":

@@ -135,6 +135,8 @@ type VolumeBackupStatus struct {
 	// Newer is set if the volume was rolled back. The store has its data up to this moment. As with StartedOver, no
 	// backup is made until that data is restored, or somebody accepts its loss.
 	Newer time.Time `json:",omitzero"`
+	// WritersStopped means that the volume's node has confirmed a rollback, and nobody has decided yet.
+	WritersStopped bool `json:",omitempty"`
 
 	Log *LogBackupStatus `json:",omitempty"` // nil unless the backups are continuous
 }

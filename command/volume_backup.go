@@ -74,6 +74,7 @@ volume with this name, it backs up all of them. It pushes out no backup that has
 have 100 such unscheduled backups.
 
 If a PostgreSQL with continuous backups has started over, -accept-loss makes the new database the one that is backed up.
+If the volume has gone back in time, -accept-loss keeps its older data, and starts its instances again.
 
 Exits with code 1 unless every backup succeeds.`,
 		Example: "$ cube volume backup now db-data",

@@ -115,6 +115,8 @@ var commandTypes = [...]commandType{
 	92: command[ReleaseHostPath]("release-host-path"),
 	95: command[HandOverVolume]("hand-over-volume"),
 	99: command[Resume]("resume"),
+
+	110: command[AdvanceRollback]("advance-rollback"),
 }
 
 // commandType describes an implementation of Body.

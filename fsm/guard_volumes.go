@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"slices"
+	"time"
 
 	"cube/api"
 	"cube/fsm/backupstate"
@@ -212,6 +213,7 @@ func (c *comparison) restores() {
 		}
 		name := m.Volume.Name
 		c.conflictingCopies(m)
+		c.newerBackup(m)
 		c.absentWriters(m.From, name)
 		for _, node := range slices.Compact([]string{m.From, m.To}) {
 			isSource := node == m.To && m.Backup.Source == api.FromVolume
@@ -228,6 +230,39 @@ func (c *comparison) restores() {
 			}
 		}
 	}
+}
+
+// newerBackup finds the backup that a restore passes over. It has the only copy of the latest writes if the volume has
+// lost its data or gone back in time. Otherwise, the loss of the volume's own data says it all.
+func (c *comparison) newerBackup(m *api.VolumeMove) {
+	name := m.Volume.Name
+	row, _ := c.before.BackedUpVolumeAt(m.From, name)
+	hasLatestWrites := c.before.checkNoLiveData(m.From, name) != nil && !row.Undecided().RolledBack()
+	isLatest := slices.ContainsFunc(row.Stores, func(s backupstate.Store) bool {
+		return m.RestoresFrom(api.FromBackup) && s.LastID == m.Backup.ID
+	})
+	if hasLatestWrites || isLatest {
+		return
+	}
+	good := api.LastGoodBackup(c.before.VolumeBackups(m.From, name))
+	if good != nil && good.LastGood.After(c.before.momentOfSource(m)) {
+		l := c.lose(api.LossPassedOver, m.From, name)
+		l.Since = good.LastGood
+	}
+}
+
+// momentOfSource returns when the data of a restore was last written to, or zero if that is unknown.
+func (t *tables) momentOfSource(m *api.VolumeMove) time.Time {
+	n, _ := t.nodes.get(m.To)
+	if v := n.node.Volume(m.Volume.Name); v != nil && m.RestoresFrom(api.FromVolume) {
+		return v.LastWrite
+	}
+	for _, trashed := range n.node.Trash {
+		if trashed.ID == m.Backup.ID {
+			return trashed.At
+		}
+	}
+	return m.Backup.Time
 }
 
 // absentWriters handles a volume that is missing from a working node. The volume may have moved to a node that has not

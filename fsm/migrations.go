@@ -16,5 +16,7 @@ var migrations = stored.Format{
 		stored.Added[api.Problem]("InFile"),
 		stored.AddedOptional[api.VolumeBackupPolicy]("Fixed"),
 		stored.Added[backupstate.Results]("Watch"),
+		stored.Added[BackedUpVolume]("Rollback"),
+		stored.Added[api.Node]("OutdatedVolumes"),
 	},
 }

@@ -49,6 +49,7 @@ type BackedUpVolume struct {
 	Writer VolumeWriter `json:",omitzero"`
 
 	Rehearsals api.Rehearsals `json:",omitzero"`
+	Rollback   RollbackStage  `json:",omitempty"`
 }
 
 // VolumeWriter is the slot that asks for a volume's backups.
@@ -119,9 +120,17 @@ func (t *tables) BackedUpVolume(r VolumeRef) (_ BackedUpVolume, ok bool) {
 }
 
 func (s *state) putBackedUp(v BackedUpVolume) {
+	old, _ := s.BackedUpVolume(v.Ref)
 	v.VolumeHome = VolumeHome{Ref: v.Ref}
+	if v.Rollback == RollbackConfirmed && !v.Undecided().RolledBack() {
+		v.Rollback = ""
+	}
 	s.volumes.backups.Set(v)
 	s.touch(WatchKey{Table: TableVolumes})
+	if v.Rollback != old.Rollback {
+		s.noteCopyStates(old.NodeID)
+		s.resourcesFreed()
+	}
 }
 
 // ScheduleVolumeBackups sets how often a volume is backed up, and to which stores.
@@ -248,22 +257,9 @@ func (s *state) updateBackups(old, now api.Volume) {
 	}
 }
 
-// noteRollbacks compares the volumes of an agent that has just started with their latest backups.
-func (s *state) noteRollbacks(n, old *api.Node) {
-	if old == nil || old.Incarnation == n.Incarnation { // An agent's later reports may lag behind a backup.
-		return
-	}
-	for _, found := range n.Volumes {
-		v, _ := s.BackedUpVolumeAt(n.ID, found.Name)
-		isAhead := func(store backupstate.Store) bool { return store.IsAheadOf(found.CopyRecord) }
-		if slices.ContainsFunc(v.Stores, isAhead) {
-			s.putBackedUp(v.step(backupstate.AgentStarted{OnNode: found.CopyRecord}))
-		}
-	}
-}
-
 func (s *state) markBackupsOutdated() {
 	for _, v := range s.volumes.backups.Items() {
+		v = s.forgetAcceptance(v)
 		s.putBackedUp(v.step(backupstate.ClusterRestored{At: s.time()}))
 	}
 }
@@ -305,6 +301,7 @@ func (t *tables) VolumeBackups(nodeID, volume string) (out []api.VolumeBackupSta
 		if !v.Undecided().RolledBack() {
 			status.Newer = time.Time{}
 		}
+		status.WritersStopped = v.Rollback == RollbackConfirmed
 		out = append(out, status)
 	}
 	return out

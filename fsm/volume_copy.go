@@ -197,14 +197,17 @@ func (s *state) forgetCopy(node string, n *api.Node, found *api.NodeVolume) {
 	s.noteCopies(node)
 }
 
-// noteCopyStates updates api.NodeVolume.State.
+// noteCopyStates updates api.NodeVolume.State and api.Node.OutdatedVolumes.
 func (s *state) noteCopyStates(node string) {
 	n, ok := s.nodes.get(node)
 	if !ok {
 		return
 	}
-	outdated := func(v api.NodeVolume) bool { return v.State != s.stateOf(node, &v) }
-	if slices.ContainsFunc(n.node.Volumes, outdated) {
+	differs := func(v api.NodeVolume) bool {
+		listed := slices.Contains(n.node.OutdatedVolumes, v.Name)
+		return v.State != s.stateOf(node, &v) || listed != s.isOutdated(node, v.Name)
+	}
+	if slices.ContainsFunc(n.node.Volumes, differs) {
 		n.node = new(*n.node)
 		s.setCopyStates(n.node)
 		s.putNode(n)
@@ -214,8 +217,12 @@ func (s *state) noteCopyStates(node string) {
 // setCopyStates gives n a list of volumes of its own, with their states.
 func (t *tables) setCopyStates(n *api.Node) {
 	n.Volumes = slices.Clone(n.Volumes)
+	n.OutdatedVolumes = nil
 	for i := range n.Volumes {
 		n.Volumes[i].State = t.stateOf(n.ID, &n.Volumes[i])
+		if name := n.Volumes[i].Name; t.isOutdated(n.ID, name) {
+			n.OutdatedVolumes = append(n.OutdatedVolumes, name)
+		}
 	}
 }
 

@@ -93,6 +93,11 @@ func (s *state) abandonCopy(m *api.VolumeMove) {
 
 // stopUsers stops the instances that use a node's volume.
 func (s *state) stopUsers(node, volume string, why api.Reason) {
+	s.stopInstances(node, why, func(t *api.Task) bool { return t.Uses(volume) })
+}
+
+// stopInstances stops a node's instances of the selected tasks, for the sake of a volume.
+func (s *state) stopInstances(node string, why api.Reason, selects func(*api.Task) bool) {
 	n, ok := s.nodes.get(node)
 	if !ok {
 		return
@@ -100,7 +105,7 @@ func (s *state) stopUsers(node, volume string, why api.Reason) {
 	var jobs []string
 	for _, a := range s.liveAllocations(n.handle) {
 		stop := model.Stop{Allocation: a.id, Reason: why}
-		if s.taskOf(&a).Uses(volume) && s.stop(s.jobs.get(s.names[a.job]), stop) {
+		if selects(s.taskOf(&a)) && s.stop(s.jobs.get(s.names[a.job]), stop) {
 			s.emitStopping(&api.Evaluation{Cause: api.CauseVolumeMove}, stop)
 			jobs = append(jobs, s.names[a.job])
 		}

@@ -370,6 +370,8 @@ func (r *request) volumeAdvice(slot uint32) api.Reason {
 			return reason.BoundMoving.New(name, b.Volume)
 		case !isUp(n) || b.State == api.CopyMissing:
 			return r.lostAdvice(name, b)
+		case slices.Contains(n.OutdatedVolumes, b.Volume):
+			return reason.BoundOutdated.New(name, b.Volume)
 		case home == nil || home == n:
 			home = n
 			volumes = append(volumes, b.Volume)

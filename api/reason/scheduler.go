@@ -43,6 +43,7 @@ const (
 	VolumeAccess    = Args1[string]("volume-access")                       // requested access
 	VolumeReplaced  = Args1[string]("volume-replaced")                     // volume
 	VolumeEmptied   = Args1[string]("volume-emptied")                      // volume
+	VolumeOutdated  = Args1[string]("volume-outdated")                     // volume
 	VolumeReseeding = Args1[string]("volume-reseeding")                    // volume
 	VolumeRestoring = Args1[string]("volume-restoring")                    // volume
 	VolumeMoving    = Args1[string]("volume-moving")                       // volume
@@ -61,6 +62,7 @@ const (
 	NotReported     = Plain("not-reported")
 	AwaitOrphan     = Args1[string]("await-orphan")            // node
 	LostOrphan      = Args2[string, string]("lost-orphan")     // node, what selects it
+	BoundOutdated   = Args2[string, string]("bound-outdated")  // instance, volume
 	BoundMoving     = Args2[string, string]("bound-moving")    // instance, volume
 	VolumeMovesTo   = Args2[string, string]("volume-moves-to") // volume, node
 	VolumeStays     = Args2[string, Reason]("volume-stays")    // the other volume, why its move failed

@@ -81,6 +81,9 @@ func volumeRemedy(f *api.FilterFailure) string {
 	if parts := reason.Parts(f.Seen); len(parts) > 0 && parts[0].Is(reason.VolumeMissing) {
 		return "the node had volume " + f.Name
 	}
+	if reason.Has(f.Seen, reason.VolumeOutdated) {
+		return "volume " + f.Name + " had its latest data"
+	}
 	if reason.Has(f.Seen, reason.VolumeMoving) {
 		return "volume " + f.Name + " were not being moved"
 	}

@@ -19,16 +19,19 @@ func UndeclaredVolumes(t *api.Task, part string, paths []string) string {
 		name := api.VolumeNameAt(t.Name, p)
 		volume := fmt.Sprintf("\n  volume %q { destination = %q }\nIf they may be lost, add this instead:", name, p)
 		unlisted := slices.IndexFunc(t.Mounts(), func(r api.VolumeRequest) bool { return r.Destination == p })
+		onHost := slices.IndexFunc(t.LastingMounts(), func(r api.VolumeRequest) bool { return r.Destination == p })
 		near := c.Misplaced(p)
 		switch {
+		case unlisted >= 0:
+			line += fmt.Sprintf("which %[1]q doesn't mount. To use the task's volume, add this to %[1]q:\n  volumes = [%q]\nIf its files may be lost, add this instead:\n  config { tmpfs = [%q] }", part, t.Mounts()[unlisted].Name, p)
+		case onHost >= 0:
+			line += fmt.Sprintf("which %[1]q doesn't mount. To use the task's host path, add this to %[1]q:\n  config { host_paths = [%q] }\nIf its files may be lost, add this instead:\n  config { tmpfs = [%q] }", part, t.LastingMounts()[onHost].Source+":"+p, p)
 		case near != nil && near.Name == "":
 			line += fmt.Sprintf("but host path %s is at %s. If the program keeps its data in the VOLUME, change that entry of host_paths to:\n  %q\nIf the VOLUME's own files may be lost, add this to the task instead:%s", near.Source, near.Destination, near.Source+":"+p, scratch)
 		case near != nil && near.Destination == "/var/lib/postgresql/data" && p == "/var/lib/postgresql":
 			line += fmt.Sprintf("but volume %q is at %s, as for PostgreSQL 17 and earlier. If it has data, a new major version can't read that: follow \"Upgrade PostgreSQL\" in 'cube docs daily-tasks'. For a new database, change the volume to:\n  destination = %q", near.Name, near.Destination, p)
 		case near != nil:
 			line += fmt.Sprintf("but volume %q is at %s. If the program keeps its data in the VOLUME, change the volume to:\n  destination = %q\nIf the VOLUME's own files may be lost, add this to the task instead:%s", near.Name, near.Destination, p, scratch)
-		case unlisted >= 0:
-			line += fmt.Sprintf("which %[1]q doesn't mount. To use the task's volume, add this to %[1]q:\n  volumes = [%q]\nIf its files may be lost, add this instead:\n  config { tmpfs = [%q] }", part, t.Mounts()[unlisted].Name, p)
 		case part != "":
 			line += fmt.Sprintf("which the task doesn't declare. To keep its files, add volumes = [%q] to %q, and this to the task:%s%s", name, part, volume, scratch)
 		default:

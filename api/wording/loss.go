@@ -68,6 +68,8 @@ func volumeLoss(l *api.Loss) string {
 		return deletedData(l, volume)
 	case api.LossReplaced:
 		return replacedData(l, volume)
+	case api.LossPassedOver:
+		return fmt.Sprintf("%s would go on without the writes in its backup from %s, which would no longer be the latest. To get that data instead, run '%s'", volume, formatMoment(l.Since), d.RestoreCommand())
 	case api.LossReleased:
 		return releasedData(d, volume)
 	case api.LossNodeRemoved:

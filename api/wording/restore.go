@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"cube/api"
 )
@@ -54,17 +53,6 @@ func NoCommonMoment(job string, volumes []string) api.Problem {
 func PassedOverBackup(job, volume, backup string) api.Problem {
 	return JobWarning(job, fmt.Sprintf("volume %s has the newer backup %s, but the other volumes of its instance have none from that moment", volume, backup),
 		"It stays in the store, and you can restore it afterward.")
-}
-
-// NewerBackup warns that a lost volume gets a copy from before its latest backup. known is false if the copy's age is
-// unknown.
-func NewerBackup(d *api.VolumeData, backup time.Time, known bool) api.Problem {
-	verb := "may be"
-	if known {
-		verb = "is"
-	}
-	return JobWarning(d.Job, fmt.Sprintf("the backup of volume %s from %s %s newer than this copy", d.Volume, formatMoment(backup), verb),
-		fmt.Sprintf("It stays in the store. To restore it instead, see 'cube volume backup list %s'.", d.Arguments()))
 }
 
 // UndoneRelease warns that restored data is from before a task's release step. then is the version that ran at that

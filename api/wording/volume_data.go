@@ -29,6 +29,9 @@ func VolumeBackupProblem(d *api.VolumeData, now time.Time) (_ api.Problem, ok bo
 	case api.BackupRolledBack:
 		p.Summary = "Volume has older data than its backup"
 		p.Reason = fmt.Sprintf("The disk with %s has gone back in time, as from a snapshot. %s has its data up to %s. Those backups are kept, and no new ones are made, until you decide.", what, store.To, formatMoment(store.Newer))
+		if store.WritersStopped {
+			p.Reason += " The instances that write to the volume are stopped until then."
+		}
 		p.Hint = RolledBackAdvice(d)
 		if d.LostNode == "" {
 			return p, true

@@ -155,3 +155,25 @@ func TestFormOfFSMVersion1(t *testing.T) {
 		t.Errorf("got %s, want %s", got, text)
 	}
 }
+
+func TestOnlyAFreshAnswerConfirmsARollback(t *testing.T) {
+	backedUp := time.Unix(18e8, 0)
+	row := Store{Results: Results{Latest: Latest{LastGood: backedUp, Copy: "a", Count: 3}}}
+	late := Step(row, AgentStarted{OnNode: api.CopyRecord{ID: "a", Backups: 2}})
+	replaced := Step(row, Compared{OnNode: api.CopyRecord{ID: "a", Backups: 3},
+		BackedUp: api.CopyRecord{ID: "b", Replaces: []string{"a"}}, Time: backedUp.Add(time.Hour)})
+	for name, c := range map[string]struct {
+		row   Store
+		count uint64
+		want  bool
+	}{
+		"no evidence":          {row, 3, false},
+		"the report was late":  {late, 3, false},
+		"the disk went back":   {late, 2, true},
+		"the copy is outdated": {replaced, 3, true},
+	} {
+		if got := c.row.ConfirmsRollback(api.CopyRecord{ID: "a", Backups: c.count}); got != c.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}

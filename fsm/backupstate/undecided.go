@@ -11,7 +11,8 @@ import (
 // Undecided says how a volume's data went back in time, if it has. A provider may restore a snapshot of a disk, or
 // PostgreSQL may start over in a directory that was wiped. The programs start at once, because a reboot must not wait
 // for anybody. But the volume gets no backup until somebody decides, so "latest" stays the newer data, and nothing
-// expires. A restore decides for the backups, and a backup with consent decides for the volume.
+// expires. A restore decides for the backups, and a backup with consent decides for the volume. A rollback also stops
+// the writers; see Store.ConfirmsRollback.
 //
 // Four events can show it: AgentStarted, Compared, LogDiverged and DatabaseAnswered. Each leaves its evidence in the
 // row, and only Store.Undecided interprets that.
@@ -27,6 +28,20 @@ func (s Store) Undecided() Undecided {
 		u.Newer = api.Latest(api.Latest(s.Newer, s.LastGood), s.Log.Gap)
 	}
 	return u
+}
+
+// ConfirmsRollback reports whether the row still shows a rollback, given what the node has answered since the row was
+// read. Undecided alone is no proof: a node's report of its count may lag behind a backup.
+func (s Store) ConfirmsRollback(onNode api.CopyRecord) bool {
+	switch {
+	case s.Log.RolledBack.After(s.LastGood): // The database itself has answered.
+		return true
+	case s.Newer.IsZero():
+		return false
+	case s.Copy != onNode.ID, s.Newer.After(s.LastGood): // The newer backup is of a copy that has replaced this one.
+		return true
+	}
+	return s.IsAheadOf(onNode)
 }
 
 // differ reports whether two system identifiers are known, and belong to different databases.

@@ -21,8 +21,9 @@ func (s *Service) SettleVolumes(ctx context.Context, jobs []*api.Job, built []ap
 		return nil, err
 	}
 	for _, j := range jobs {
+		current := cmp.Or(s.replica.Snapshot().Job(j.Name), &api.Job{})
 		if j.AutoVolumes {
-			added, err := addFromImages(j, cmp.Or(s.replica.Snapshot().Job(j.Name), &api.Job{}), p)
+			added, err := addFromImages(j, current, p)
 			if err != nil {
 				return nil, err
 			}
@@ -30,6 +31,11 @@ func (s *Service) SettleVolumes(ctx context.Context, jobs []*api.Job, built []ap
 		}
 		if err := checkDeclared(j); err != nil {
 			return nil, err
+		}
+		if s.replica.FSMVersion() >= 2 {
+			if err := checkPartsMount(j, current); err != nil {
+				return nil, err
+			}
 		}
 	}
 	return warnings, nil
@@ -66,6 +72,26 @@ func checkDeclared(j *api.Job) error {
 			if paths := c.Undeclared(c.ImageVolumes); len(paths) > 0 {
 				return refuseTask(j, t, wording.UndeclaredVolumes(t, part, paths))
 			}
+		}
+	}
+	return nil
+}
+
+// checkPartsMount refuses a sidecar or hook that would lose what it writes to a VOLUME of the task's own image. One
+// that already runs like this may stay until the image changes, because the remedy restarts the task.
+func checkPartsMount(j, current *api.Job) error {
+	for _, t := range j.Tasks {
+		old := current.Task(t.Name)
+		for _, p := range t.Parts {
+			paths := t.UnmountedIn(&p)
+			if len(paths) == 0 {
+				continue
+			}
+			sameImage := old != nil && old.Image == t.Image
+			if sameImage && old.Part(p.Name) != nil && slices.Equal(old.UnmountedIn(old.Part(p.Name)), paths) {
+				continue
+			}
+			return refuseTask(j, t, wording.UndeclaredVolumes(t, p.Name, paths))
 		}
 	}
 	return nil

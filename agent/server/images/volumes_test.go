@@ -27,3 +27,19 @@ func TestAddedVolumesKeepClearOfDeclaredOnes(t *testing.T) {
 		t.Errorf("inside a volume with backups: %v", err)
 	}
 }
+
+func TestRunningSidecarMayLackItsVolumeUntilTheImageChanges(t *testing.T) {
+	jobWith := func(image string) *api.Job {
+		task := api.DefaultTask("db")
+		task.Image = image
+		task.ImageVolumes = []string{"/data"}
+		task.Volumes = []api.VolumeRequest{{Name: "data", Source: "data", Destination: "/data"}}
+		task.Parts = []api.TaskPart{api.DefaultPart(api.KindSidecar, "tool")}
+		return &api.Job{Name: "db", Tasks: []*api.Task{task}}
+	}
+	for image, accepted := range map[string]bool{"db:1": true, "db:2": false} {
+		if err := checkPartsMount(jobWith(image), jobWith("db:1")); (err == nil) != accepted {
+			t.Errorf("%s: got %v", image, err)
+		}
+	}
+}

@@ -677,8 +677,8 @@ func TestOutdatedCopyIsReportedAfterARestore(t *testing.T) {
 		o.repair(first)
 		o.pause(150)
 		o.observe()
-		if !o.seemsRolledBack() {
-			o.fail("nothing says that the store has newer data:\n%s", o.cube("status").out)
+		if !o.seemsRolledBack() || o.writesOn(o.apps[0], first) {
+			o.fail("the outdated copy is not reported, or takes writes:\n%s", o.cube("status").out)
 		}
 		o.decideRollbacks()
 	}, variety{postgres: true}.apply)

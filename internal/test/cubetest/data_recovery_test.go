@@ -129,7 +129,8 @@ func (o *operator) snapshotDisk(m *Agent) (goBack func()) {
 	}
 }
 
-// rollBackDisk starts an app's machine from a snapshot of its volumes. Cube must say so, and keep the newer backup.
+// rollBackDisk starts an app's machine from a snapshot of its volumes. Cube must say so, stop the app, and keep
+// the newer backup.
 func (o *operator) rollBackDisk(a *app) {
 	if !o.isOrdinary(a) || !a.backup {
 		return
@@ -145,11 +146,19 @@ func (o *operator) rollBackDisk(a *app) {
 	o.repair(m)
 	o.pause(150)
 	o.observe()
-	if !a.settled || !o.seemsRolledBack() || o.backupsOf(a.volume)[1] != newest {
-		o.fail("want %s to run, a problem, and no backup after %s:\n%s", a.name, newest, o.cube("status").out)
+	if o.writesOn(a, m) || !o.seemsRolledBack() || o.backupsOf(a.volume)[1] != newest {
+		o.fail("want %s to stop, a problem, and no backup after %s:\n%s", a.name, newest, o.cube("status").out)
 	}
 	o.refuses("volume move -to "+machineAfter(m.Name)+" "+a.volume, "")
 	o.decideRollbacks()
+	if !a.settled {
+		o.fail("%s doesn't start after the decision:\n%s", a.name, o.cube("status").out)
+	}
+}
+
+func (o *operator) writesOn(a *app, m *Agent) bool {
+	writes := func(p *program) bool { return p.dataset.app == a.name && p.place.machine == m.Name }
+	return len(o.programs.find(writes)) > 0
 }
 
 const rolledBack = "Volume has older data than its backup"

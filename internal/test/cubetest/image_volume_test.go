@@ -129,7 +129,9 @@ func TestImageVolumesMustBeDeclared(t *testing.T) {
 		if api.CodeOf(err) != api.CodeInvalid {
 			c.t.Errorf("the plan returned %v", err)
 		}
-		c.deploys(dbTaskOf("two:1", keep, scratch, "ephemeral_disk {}", `sidecar "same" {}`))
+		c.refuses(dbTaskOf("two:1", keep, scratch, `sidecar "same" {}`), `volumes = ["db-a"]`)
+		c.refuses(dbTaskOf("two:1", keep, scratch, `prestart "same" { command = "x" }`), `volumes = ["db-a"]`)
+		c.deploys(dbTaskOf("two:1", keep, scratch, "ephemeral_disk {}", `sidecar "same" { volumes = ["db-a"] }`))
 	})
 }
 

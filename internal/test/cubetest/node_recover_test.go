@@ -207,7 +207,7 @@ func TestRecoveryAfterARestoreToTheLostMachine(t *testing.T) {
 	})
 }
 
-func TestOldCopyOfAWipedVolumeNamesTheNewerBackup(t *testing.T) {
+func TestPassingOverTheBackupOfAWipedVolumeNeedsConsent(t *testing.T) {
 	withBackups(t, 1, func(o *operator, db *app) {
 		first := o.machineOf("db")
 		o.lose(first)
@@ -225,7 +225,10 @@ func TestOldCopyOfAWipedVolumeNamesTheNewerBackup(t *testing.T) {
 		o.must("volume backup now db-data_db")
 		o.wipeVolume(db)
 		o.pause(60)
-		o.expect(0, "volume recover db-data_db", "is newer than this copy", "cube volume backup list db-data_db")
+		const passedOver = "without the writes in its backup"
+		o.refuses("volume restore db-data_db "+o.backupsOf("db-data_db")[2], passedOver)
+		o.refuses("volume recover db-data_db", passedOver)
+		o.expect(0, "volume recover -accept-loss db-data_db db-data_db")
 		// The command can end before the first write. The model would spend the next consent on that.
 		o.awaitDataOn(db, first)
 		o.expect(0, "volume restore db-data_db latest")

@@ -40,6 +40,77 @@ func (o *operator) expectRollback(want bool) {
 	}
 }
 
+func TestRollbackStopsTheWritersUntilSomebodyDecides(t *testing.T) {
+	for _, decision := range []string{"volume restore db-data_db latest",
+		"volume backup now -accept-loss db-data_db db-data_db"} {
+		withOperator(t, 1, func(o *operator) {
+			db, home := o.apps[0], o.machineOf("db")
+			o.consents = true
+			goBack := o.snapshotDisk(home)
+			o.must("volume backup now db-data_db")
+			goBack()
+			o.repair(home)
+			o.pause(20)
+			o.enter("task restart -detach db")
+			o.pause(20)
+			if o.writesOn(db, home) {
+				o.fail("db takes writes:\n%s", o.cube("status").out)
+			}
+			o.shows("status", "are stopped until then")
+			o.shows("status db", "older data than its backup")
+			o.must(decision)
+			o.pause(20)
+			o.keepsWriting(db, home)
+			o.expectRollback(false)
+		}, variety{postgres: true}.apply)
+	}
+}
+
+func TestAcceptedRollbackStaysAcceptedUntilTheNextOne(t *testing.T) {
+	tier.Slow(t)
+	second := t.TempDir()
+	withOperator(t, 1, func(o *operator) {
+		db, home := o.apps[0], o.machineOf("db")
+		o.consents = true
+		rollBack := func() {
+			goBack := o.snapshotDisk(home)
+			o.must("volume backup now db-data_db")
+			goBack()
+			o.repair(home)
+			o.pause(30)
+			if o.writesOn(db, home) {
+				o.fail("db takes writes:\n%s", o.cube("status").out)
+			}
+		}
+		const accept = "volume backup now -accept-loss db-data_db db-data_db"
+		rollBack()
+		repair := o.breakStore(second)
+		o.expect(1, accept)
+		repair()
+		o.pause(200) // The second store finds that the database doesn't continue its log.
+		o.keepsWriting(db, home)
+		o.must(accept)
+		o.expectRollback(false)
+		rollBack()
+	}, variety{postgres: true}.apply, func(o *operator) { o.moreStores = []api.BackupStore{{To: second}} })
+}
+
+func TestAcceptedRollbackNeedsNoStore(t *testing.T) {
+	tier.Slow(t)
+	withTwoStores(t, func(o *operator, db *app, home *Agent, second string) {
+		goBack := o.snapshotDisk(home)
+		o.pause(200)
+		goBack()
+		o.repair(home)
+		o.pause(30)
+		defer o.breakStore(second)()
+		defer o.breakStore(o.store())()
+		o.expect(1, "volume backup now -accept-loss "+db.volume+" "+db.volume)
+		o.pause(30)
+		o.keepsWriting(db, home)
+	})
+}
+
 func TestRollbackIsFoundWithoutTheStoreThatHasTheNewerData(t *testing.T) {
 	tier.Slow(t)
 	withTwoStores(t, func(o *operator, db *app, home *Agent, second string) {
@@ -51,6 +122,9 @@ func TestRollbackIsFoundWithoutTheStoreThatHasTheNewerData(t *testing.T) {
 		repair = o.breakStore(o.store())
 		o.repair(home)
 		o.pause(30)
+		if o.writesOn(db, home) {
+			o.fail("db takes writes:\n%s", o.cube("status").out)
+		}
 		o.refuses("volume move -to "+machineAfter(home.Name)+" "+db.volume, "older data than its backup")
 		o.pause(900)
 		repair()

@@ -78,7 +78,7 @@ func (w *world) dispatch() {
 func (w *world) launch() (did bool) {
 	s, l := w.m.Snapshot(), w.leader
 	for _, name := range s.Launches().Periodic() {
-		entry, _, err := periodic.DueLaunch(s.Job(name), w.at)
+		entry, _, err := periodic.DueLaunch(s, name, w.at)
 		if err != nil {
 			w.fatalf("%s: %v", name, err)
 		}

@@ -23,7 +23,6 @@ task "shop-dump" {
   ephemeral_disk { destination = "/var/lib/postgresql" } # the image's VOLUME
 
   periodic {
-    crons     = ["30 2 * * *"]
-    on_missed = "run"
+    crons = ["30 2 * * *"]
   }
 }

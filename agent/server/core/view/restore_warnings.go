@@ -17,9 +17,6 @@ func RestoreWarnings(p *api.Permissions, s *fsm.Snapshot, c *fsm.RestoreVolume, 
 	if c.Backup.Source != api.FromUpload {
 		found = append(found, OlderDataWarnings(s, api.NamespaceOf(c.Backup.Job), c.Volume.Name, at)...)
 	}
-	if c.Backup.Source == api.FromVolume || c.Backup.Source == api.FromTrash {
-		found = append(found, newerBackup(s, c, at)...)
-	}
 	for _, along := range r.Along {
 		found = append(found, wording.GoesAlong(c.Backup.Job, along.Volume, s.NodeName(r.To)))
 	}
@@ -43,22 +40,6 @@ func OlderDataWarnings(s *fsm.Snapshot, namespace, volume string, at time.Time) 
 		}
 	}
 	return append(found, undoneReleases(s, namespace, volume, at)...)
-}
-
-// newerBackup warns if a volume whose data is gone gets a copy from before its latest backup. Nothing else would,
-// because no data is replaced.
-func newerBackup(s *fsm.Snapshot, c *fsm.RestoreVolume, at time.Time) []api.Problem {
-	d := s.VolumeData(c.From, c.Volume.Name)
-	good := api.LastGoodBackup(d.Backups)
-	if good == nil || !good.LastGood.After(at) {
-		return nil
-	}
-	if !d.Lost {
-		if v := s.Node(c.From).Volume(c.Volume.Name); v == nil || !v.Emptied {
-			return nil
-		}
-	}
-	return []api.Problem{wording.NewerBackup(&d, good.LastGood, !at.IsZero())}
 }
 
 // restoredUnused warns if the job now mounts a different volume for the same source. For example, a user deletes the

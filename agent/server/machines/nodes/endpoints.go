@@ -189,8 +189,9 @@ func filterNode(p *api.Permissions, v *api.NodeView) *api.NodeView {
 	v.SpecialFiles = nil
 	v.Installation = ""
 	v.Trash = view.FilterTrash(p, v.Trash)
-	v.MovingVolumes = slices.DeleteFunc(slices.Clone(v.MovingVolumes),
-		func(name string) bool { return v.Volume(name) == nil })
+	hidden := func(name string) bool { return v.Volume(name) == nil }
+	v.MovingVolumes = slices.DeleteFunc(slices.Clone(v.MovingVolumes), hidden)
+	v.OutdatedVolumes = slices.DeleteFunc(slices.Clone(v.OutdatedVolumes), hidden)
 	use := map[string]api.VolumeUsers{}
 	for name, users := range v.VolumeUse {
 		if v.Volume(name) != nil {

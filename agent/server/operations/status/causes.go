@@ -89,6 +89,10 @@ func newCauses(s *fsm.Snapshot, all []api.Problem) *causes {
 			c.fullDisks[p.Name] = p
 		case api.KindDataUnreachable, api.KindDataDrained, api.KindVolumeEmptied:
 			c.volumes[[2]string{p.NodeID, p.Name}] = p
+		case "backup-" + string(api.BackupRolledBack):
+			if v, _ := s.BackedUpVolumeAt(p.NodeID, p.Name); v.Rollback == fsm.RollbackConfirmed {
+				c.volumes[[2]string{p.NodeID, p.Name}] = p
+			}
 		case api.KindCrashing, api.KindRestarted, api.KindOutOfMemory, api.KindCannotStart, api.KindUnhealthy,
 			api.KindSlowStart, api.KindUnreachable, api.KindNotPlaced, api.KindWaiting:
 			c.tasks[[2]string{p.Name, p.Task}] = p

@@ -20,6 +20,9 @@ import (
 // listing.
 const retryDelay = time.Minute
 
+// presenceInterval is the time between two listings that look for the backups while none is due.
+const presenceInterval = 5 * time.Minute
+
 // Source returns the current state and its cluster key. It fails unless this server is the leader.
 type Source func(context.Context) (*fsm.Snapshot, *seal.Key, error)
 
@@ -53,16 +56,30 @@ func NewLoop(t Target, source Source, state func() *fsm.Snapshot, images *images
 // Run writes a backup whenever one is due, until ctx is done. It always returns nil, because a failing store must not
 // restart the leader's other loops.
 func (l *Loop) Run(ctx context.Context) error {
+	listed := time.Now()
 	for ctx.Err() == nil {
 		if !time.Now().Before(l.nextAttempt()) {
 			_, _ = l.attempt(ctx, l.nextReason()) // Errors are logged and recorded in the status.
 		} else if l.needsInterim() {
 			_, _ = l.attempt(ctx, interim)
+		} else if time.Since(listed) >= presenceInterval {
+			listed = time.Now()
+			if l.backupsVanished(ctx) {
+				l.logger.Warn("the backups have disappeared from the store")
+				_, _ = l.attempt(ctx, requested)
+			}
 		}
 		// Wake up for interim backups, and because a failed call to BackUp can move the next attempt earlier.
 		signal.Pause(ctx, min(time.Until(l.nextAttempt()), retryDelay))
 	}
 	return nil
+}
+
+// backupsVanished reports whether the store answers, and has no backup of this cluster anymore.
+func (l *Loop) backupsVanished(ctx context.Context) bool {
+	existing, err := listEntries(ctx, l.target.Store)
+	own := seriesOf(l.state())
+	return err == nil && !slices.ContainsFunc(existing, func(e entry) bool { return e.series == own && e.verified() })
 }
 
 // BackUp writes a backup immediately and resets the interval. If the state is backed up, but a layer isn't or old
@@ -87,7 +104,7 @@ type reason int
 
 const (
 	scheduled reason = iota
-	requested        // by a user, who expects everything to be read back
+	requested        // by a user or after a loss; everything is read back
 	resumed          // by a new leader or after a layer has failed; the state is only backed up if that is due
 	interim          // see dataNeeds
 )

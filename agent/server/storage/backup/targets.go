@@ -101,6 +101,10 @@ func (s *Service) TrySettings(ctx context.Context, old, next *api.Settings) erro
 		if slices.ContainsFunc(old.Backups, b.SameAccess) {
 			continue
 		}
+		if b.IsPlainHTTP() && s.replica.FSMVersion() < 2 { // An older server would take it for a directory.
+			return api.Errorf(api.CodeIncompatible,
+				"cannot use http:// until all servers are upgraded and online: see 'cube server members'")
+		}
 		if err := tryStore(ctx, s.open(b).Store, s.replica.Snapshot().Held()); err != nil {
 			return fmt.Errorf("backup %q: server %s cannot use the store: %w", b.To, s.replica.Name(), err)
 		}

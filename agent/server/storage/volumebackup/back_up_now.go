@@ -31,6 +31,9 @@ func (s *Service) BackUpVolume(ctx context.Context, name string, of api.VolumeBa
 	if err := s.audit.RecordChange(ctx, w.Audit); err != nil {
 		return nil, err
 	}
+	if err := s.acceptRollbacks(ctx, selected, w.Consent); err != nil {
+		return nil, err
+	}
 	for _, from := range selected {
 		for _, to := range stores {
 			m, failed := s.backUpNow(ctx, from, to, w.Consent, progress)

@@ -69,6 +69,7 @@ func (s *Service) withRuns(ctx context.Context, volumes []fsm.BackedUpVolume, na
 		}
 		for _, r := range runs {
 			s.logFailure(r)
+			s.noteLatest(r)
 			saveErr := r.save(ctx)
 			err = cmp.Or(err, saveErr)
 		}

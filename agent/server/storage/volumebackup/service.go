@@ -59,8 +59,9 @@ type Service struct {
 	transfers, restores, downloads share.ByRoot
 	listings                       share.Pool // by caller
 
-	lastListed sync.Map // listed by workKey
+	lastListed sync.Map // listed by workKey; only on the leader
 	followers  sync.Map // *follower by logKey; only on the leader
+	latest     sync.Map // *manifest by logKey; likewise
 	logPools   sync.Map // *share.ByRoot by store
 }
 
@@ -77,6 +78,8 @@ func (s *Service) Lead(l *replica.Leadership) {
 		look: s.backUpChanges, followLogs: s.followLogs, baseDue: s.baseDue}
 	l.Go(schedule.Run)
 	l.Go(s.verifySuspects)
+	l.Go(s.watchPresence)
+	l.Go(s.stopOutdatedWriters)
 	l.Go(s.rehearseWhenDue)
 }
 

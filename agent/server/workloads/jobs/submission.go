@@ -43,7 +43,21 @@ func (s *Service) parseSubmission(ctx context.Context, sub api.Submission) ([]*a
 			"the jobs can have %d instances, but the limit for one request is %d: lower count or max, or submit fewer at once",
 			n, maxSubmittedInstances)
 	}
+	s.defaultOnMissed(jobs)
 	return jobs, share.Charge(ctx, memoryPerJobByte*api.StoredSize(jobs))
+}
+
+// defaultOnMissed keeps the old default while a server may lead that would make up for a restored cluster's runs.
+func (s *Service) defaultOnMissed(jobs []*api.Job) {
+	onMissed := api.MissedRun
+	if s.replica.FSMVersion() < 2 {
+		onMissed = api.MissedSkip
+	}
+	for _, j := range jobs {
+		if j.Periodic != nil {
+			j.Periodic.OnMissed = cmp.Or(j.Periodic.OnMissed, onMissed)
+		}
+	}
 }
 
 func mostInstances(jobs []*api.Job) (n int) {

@@ -23,7 +23,7 @@ func (l *Loop) pass(now time.Time) (loop.Wakeup, error) {
 	wake := loop.Wakeup{Changes: [4]<-chan struct{}{l.Machine.Watch(fsm.LaunchesKey())}}
 	snapshot := l.Machine.Snapshot()
 	for _, name := range snapshot.Launches().Periodic() {
-		entry, at, err := DueLaunch(snapshot.Job(name), now)
+		entry, at, err := DueLaunch(snapshot, name, now)
 		if err != nil {
 			l.Logger.Error("failed to launch periodic job", "job", name, "error", err)
 			continue
@@ -54,9 +54,10 @@ func isRejected(err error) bool {
 // restart, and no longer than the shortest cron interval.
 const launchGrace = time.Minute
 
-// DueLaunch returns the log entry that launches periodic job j, or nil if no launch is due, along with the next launch
+// DueLaunch returns the log entry that launches a periodic job, or nil if no launch is due, along with the next launch
 // time. If several launches are due, all but the most recent are skipped.
-func DueLaunch(j *api.Job, now time.Time) (entry *fsm.LaunchJob, next time.Time, err error) {
+func DueLaunch(s *fsm.Snapshot, name string, now time.Time) (entry *fsm.LaunchJob, next time.Time, err error) {
+	j := s.Job(name)
 	since := now
 	if j.Launched != nil {
 		since = j.Launched.Time
@@ -88,6 +89,15 @@ func DueLaunch(j *api.Job, now time.Time) (entry *fsm.LaunchJob, next time.Time,
 		return nil, next, nil
 	}
 	entry = &fsm.LaunchJob{Request: launch.Request{Name: j.Name, Time: latest.Unix(), Next: next.Unix()}}
-	entry.Missed = now.Sub(latest) > launchGrace && j.Periodic.OnMissed != api.MissedRun
+	wasScheduled := !latest.Before(j.SubmittedAt) // A new schedule has missed nothing.
+	catchesUp := j.Periodic.OnMissed == api.MissedRun && wasScheduled && !dueBeforeResume(s, latest)
+	entry.Missed = now.Sub(latest) > launchGrace && !catchesUp
 	return entry, next, nil
+}
+
+// dueBeforeResume reports whether a launch was due before a restored cluster resumed. The cluster that the backup came
+// from may have run it. The loop also runs during the hold, so it deals with the launches of that time before it ends.
+func dueBeforeResume(s *fsm.Snapshot, due time.Time) bool {
+	restores := s.Ancestry()
+	return s.Held() || (len(restores) > 0 && due.Before(restores[len(restores)-1]))
 }

@@ -2,6 +2,7 @@ package periodic
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -140,6 +141,44 @@ func TestMissedLaunches(t *testing.T) {
 					t.Errorf("launched %q with %+v; want %q", got, k.m.Snapshot().Job("job").Launched, c.done)
 				}
 			})
+		})
+	}
+}
+
+// A run that was due before a restore may have happened, and one from before its schedule was never due.
+func TestSomeLaunchesAreNeverMadeUpFor(t *testing.T) {
+	hourly := func(minute string) *api.Periodic {
+		return &api.Periodic{Crons: []string{minute + " * * * *"}, OnMissed: api.MissedRun, ProhibitOverlap: new(false)}
+	}
+	for name, event := range map[string]func(*launchRig) error{
+		"resumed at once": func(k *launchRig) error {
+			return errors.Join(k.apply(&fsm.RaiseEpoch{}), k.apply(&fsm.Resume{}))
+		},
+		"due during the hold": func(k *launchRig) error {
+			err := k.apply(&fsm.RaiseEpoch{})
+			time.Sleep(time.Hour)
+			k.lead(time.Second)
+			return errors.Join(err, k.apply(&fsm.Resume{}))
+		},
+		"new schedule": func(k *launchRig) error {
+			k.register(hourly("15"))
+			return nil
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			k := newLaunchRig(t)
+			k.register(hourly("0"))
+			time.Sleep(90 * time.Minute)
+			if err := event(k); err != nil {
+				t.Fatal(err)
+			}
+			k.lead(time.Second)
+			early := len(k.done)
+			time.Sleep(time.Hour)
+			k.lead(time.Second)
+			if early != 0 || len(k.done) != 1 {
+				t.Errorf("%s: launched %q, of which %d at once", name, k.done, early)
+			}
 		})
 	}
 }
