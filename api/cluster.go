@@ -78,13 +78,15 @@ type Submission struct {
 	Built []BuiltImage `json:",omitempty"`
 	// OnlySeeds makes a plan return nothing but Forecast.Seeds, which is needed to pack the seeds for Built.
 	OnlySeeds bool `json:",omitempty"`
-	// BeforeBuild makes a plan only look for what would be refused whatever the builds produce. Missing consent to
-	// public ports or host access is then an error. The forecast only has losses, and warnings about registries.
+	// BeforeBuild makes a plan only look for what would be refused whatever the builds produce. Missing consent is
+	// then an error, except to a loss. The forecast only has losses, and warnings about registries.
 	BeforeBuild bool `json:",omitempty"`
 	// Pull says which tasks follow a tag that has moved in its registry.
 	Pull PullPolicy `json:",omitempty"`
 	// AcceptPublic lists the well-known database ports, such as "5432", that the jobs may newly open to other machines.
 	AcceptPublic []string `json:",omitempty"`
+	// DropRestrictions lets the jobs take the password, auth or from off a route, and from off an exposed port.
+	DropRestrictions bool `json:",omitempty"`
 	// AcceptHostAccess lists the Compose projects that may get new host access, and the namespaces that may get it
 	// although that locks somebody out. Only an administrator can accept the latter.
 	AcceptHostAccess []string `json:",omitempty"`

@@ -120,10 +120,23 @@ func (d DatabasePort) OpenedBy(p Port) bool {
 	return p.Holds(d.Number) || inside.Holds(d.Number)
 }
 
+// OutsidePorts returns the task's ports, and each exposed port that admits everybody as if it were a public one.
+func (t *Task) OutsidePorts() []Port {
+	ports := slices.Clone(t.Ports)
+	for _, e := range t.Exposes {
+		if e.AdmitsAll() {
+			p, _ := t.Port(e.Port)
+			ports = append(ports,
+				Port{Static: e.Listen, To: cmp.Or(p.To, p.Static, p.At), Protocol: p.Protocol, Public: new(true)})
+		}
+	}
+	return ports
+}
+
 // OpenDatabasePorts returns the ports on which other machines reach the task as a database. The guess goes by their
 // numbers.
 func (t *Task) OpenDatabasePorts() (open []DatabasePort) {
-	for _, p := range t.Ports {
+	for _, p := range t.OutsidePorts() {
 		known := slices.DeleteFunc(wellKnownDatabasePorts(), func(d DatabasePort) bool { return !d.OpenedBy(p) })
 		if !t.isDatabase(len(known) > 0) {
 			continue

@@ -27,6 +27,11 @@ func (e *Expose) Name(t *Task) string {
 	return fmt.Sprintf("%d/%s", e.Listen, cmp.Or(p.Protocol, portTCP))
 }
 
+// AdmitsAll reports whether any address may connect, at least of IPv4 or of IPv6.
+func (e *Expose) AdmitsAll() bool {
+	return len(e.From) == 0 || slices.Contains(e.From, "0.0.0.0/0") || slices.Contains(e.From, "::/0")
+}
+
 // Block returns the header of the expose block, for use in FieldError.Path.
 func (e *Expose) Block() string { return fmt.Sprintf(`expose "%d"`, e.Listen) }
 

@@ -207,7 +207,7 @@ type EnvFile struct {
 	Keys       []string `json:",omitempty"` // sorted; without those that env or a later file overrides
 	// Missing is set if the file was not submitted, so that its values come from the previous version.
 	Missing bool `json:",omitempty"`
-	// Optional is set for a namespace's own file, such as .env.staging, which need not exist.
+	// Optional is set if the file need not exist: .env outside the default namespace, and a file such as .env.staging.
 	Optional bool `json:",omitempty"`
 }
 

@@ -68,7 +68,7 @@ type RehearsalRecord struct {
 	NodeName  string            `json:",omitempty"`
 	Scheduled bool              `json:",omitempty"` // Cube has started it by itself
 	Obstacle  RehearsalObstacle `json:",omitempty"`
-	Failure   string            `json:",omitempty"` // what restic or the program has said
+	Failure   string            `json:",omitempty"` // why it has failed; stored without any output of the program
 }
 
 // Rehearsals has the rehearsals of a volume that still matter.

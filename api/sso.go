@@ -118,6 +118,10 @@ func CanonicalEmail(address string) string {
 // Claim is a statement in an ID token.
 type Claim struct{ Name, Value string }
 
+// IsAllBranches reports whether the claim is ref=*, with which a grant for pipelines says that it means every branch.
+// Git allows no * in a name.
+func (c Claim) IsAllBranches() bool { return c == Claim{"ref", "*"} }
+
 // CheckProviderName refuses the names that would make a provider's people look like other callers.
 func CheckProviderName(name string) error {
 	if slices.Contains([]string{"user", "token", "unix", "server", "task"}, name) {
@@ -148,7 +152,8 @@ func ParseClaimSet(who string) (set ClaimSet, _ error) {
 			return set, Errorf(CodeInvalid, "invalid claim %.80q: use CLAIM=VALUE, as in %.40s:groups=dev. In a value, write a comma as %%2C", part, provider)
 		}
 		wholeDomain := name == "email" && value[0] == '@'
-		if wholeDomain || strings.Contains(escaped, "*") {
+		wildcard := strings.Contains(escaped, "*") && !Claim{name, value}.IsAllBranches()
+		if wholeDomain || wildcard {
 			return set, Errorf(CodeInvalid, "invalid claim %.80q: values match exactly, so there are no wildcards",
 				part)
 		}
@@ -163,11 +168,14 @@ func ParseClaimSet(who string) (set ClaimSet, _ error) {
 	return set, nil
 }
 
-// String returns the canonical form, which needs no quotes in a shell.
+// String returns the canonical form, which needs no quotes in a shell, except for ref=*.
 func (s ClaimSet) String() string {
 	var parts []string
 	for _, c := range s.Claims {
 		part := escapeClaim(c.Value)
+		if c.IsAllBranches() {
+			part = c.Value
+		}
 		if c.Name != "email" || !strings.Contains(part, "@") {
 			part = c.Name + "=" + part
 		}

@@ -25,21 +25,27 @@ func TestMissingEnvFilesKeepTheirValues(t *testing.T) {
 		return filepath.Join(dir, submit.DefaultFile)
 	}
 	withCluster(t, 1, func(u user) {
-		u.env[cli.NamespaceVariable] = "staging"
 		u.types(1, "run", project("web:1", map[string]string{}))
 		u.complains(`cannot read ".env", and the job has no values from it yet`)
+
+		u.env[cli.NamespaceVariable] = "staging"
 		u.types(0, "run", "-detach", project("web:1", map[string]string{".env": "A=hush1"}))
-		u.complains("put them in .env.staging")
-		u.types(0, "run", "-detach",
-			project("web:1", map[string]string{".env": "A=hush1\nB=hush2", ".env.staging": "B=hush3"}))
+		u.complains("gets no values from .env", "into .env.staging")
+		u.types(cli.ExitUnchanged, "task", "plan", project("web:1", map[string]string{".env": ""}))
+
+		// Values that a job has once got from .env stay, but neither new nor changed ones arrive.
+		shared := project("web:1", map[string]string{".env": "A=hush1\nB=hush2", ".env.staging": "B=hush3"})
+		u.types(0, "run", "-detach", "-allow-read", filepath.Join(filepath.Dir(shared), ".env"), shared)
+		u.types(cli.ExitUnchanged, "task", "plan",
+			project("web:1", map[string]string{".env": "A=hush4\nB=hush2\nD=hush5", ".env.staging": "B=hush3"}))
+		u.complains("once got from .env: A")
 
 		for _, image := range []string{"web:2", "web:3"} {
 			u.types(0, "run", "-detach", project(image, map[string]string{}))
-			u.complains(".env not found", ".env.staging not found")
+			u.complains("once got from .env: A", ".env.staging not found")
 		}
 		u.types(cli.ExitUnchanged, "task", "plan",
-			project("web:3", map[string]string{".env": "A=hush1\nB=hush3", ".env.staging": ""}))
-		u.types(cli.ExitUnchanged, "task", "plan", project("web:3", map[string]string{".env": "A=hush1\nB=other"}))
+			project("web:3", map[string]string{".env": "A=other", ".env.staging": "A=hush1\nB=hush3"}))
 		u.types(cli.ExitChanges, "task", "plan", project("web:3", map[string]string{".env": ""}))
 
 		u.types(0, "task", "history", "-json", "web")

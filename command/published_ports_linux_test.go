@@ -30,6 +30,35 @@ func TestPublicDatabaseNeedsConsentOnce(t *testing.T) {
 	})
 }
 
+func TestExposedDatabaseNeedsConsentOnce(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		u.runs(1, taskWithPort("db", "to = 5432", `expose "15000" {}`))
+		u.complains("PostgreSQL's port 5432", "'from'", "-accept-public 5432")
+		u.runs(1, taskWithPort("db", "to = 80", `expose "6379" { from = ["0.0.0.0/0"] }`))
+		u.complains("-accept-public 6379")
+		u.runs(0, taskWithPort("db", "to = 5432", `expose "15000" { from = ["10.0.0.0/8"] }`), "-detach")
+		u.runs(1, taskWithPort("db", "to = 5432", `expose "15000" {}`), "-accept-public", "5432")
+		u.complains("15000/tcp loses its 'from'", "-drop-restrictions")
+		u.runs(0, taskWithPort("db", "to = 5432", `expose "15000" {}`), "-accept-public", "5432", "-drop-restrictions",
+			"-detach")
+		u.runs(0, taskWithPort("db", "to = 5432", "count = 2\n"+`expose "15000" {}`), "-detach")
+	})
+}
+
+func TestDroppingARestrictionNeedsConsent(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		const open, closed = `route "a.localhost" {}`, `route "a.localhost" { from = ["10.0.0.0/8"] }`
+		u.runs(0, taskWithPort("web", "", closed), "-detach")
+		moved := taskWithPort("web", "", "") + "\n" + taskWithPort("other", "", open)
+		for _, file := range []string{taskWithPort("web", "", open), moved} {
+			u.runs(1, file, "-detach")
+			u.complains("a.localhost loses its", "-drop-restrictions")
+		}
+		u.runs(0, taskWithPort("web", "", open), "-detach", "-drop-restrictions")
+		u.runs(0, taskWithPort("web", "", "count = 2\n"+open), "-detach")
+	})
+}
+
 func TestRangeHoldsAllItsPorts(t *testing.T) {
 	withCluster(t, 1, func(u user) {
 		u.runs(0, taskWithPort("rtp", `static = 20000; count = 4000; protocol = "udp"; public = true`, ""))

@@ -41,6 +41,7 @@ $ cube task run -var version=1.28 web.hcl`,
 		Flags: func(f *flag.FlagSet) {
 			flags.Declare(f)
 			cli.AcceptPublicVar(f, &terms.AcceptPublic)
+			f.BoolVar(&terms.DropRestrictions, "drop-restrictions", false, "Let the file take the password, auth or from off a route or an exposed port. Only needed for the run that does so.")
 			cli.AcceptHostAccessVar(f, &terms.AcceptHostAccess)
 			f.BoolVar(&prunes, "prune", false, "Stop the jobs that the directory no longer has, once the rest is healthy. Their data stays.")
 			o.Declare(f)

@@ -154,6 +154,8 @@ func TestFindByPrefix(t *testing.T) {
 	c.register(testJob("web", api.JobService, 60))
 	ids := c.run("web", 60, "aa1", "aa2")
 	c.ok(&RaiseEpoch{})
+	c.ok(&RegisterNode{Node: testNode("b1"), Ready: true})
+	c.ok(&Resume{})
 	c.register(testJob("more", api.JobService, 5))
 	ids = append(ids, c.run("more", 5, "b1")...)
 	slices.Sort(ids)

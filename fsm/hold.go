@@ -13,6 +13,8 @@ import (
 type hold struct {
 	Active bool     `json:",omitempty"`
 	Copies []string `json:",omitempty"` // the IDs of the copies that were bound in the snapshot
+	// Running has the jobs of which a node has reported an instance. No others may start.
+	Running []string `json:",omitempty"` // sorted
 	// Orphans outlast the hold, until their nodes report that they have ended.
 	Orphans []Orphan `json:",omitempty"`
 }
@@ -54,7 +56,36 @@ func (t *tables) HoldOn(name string) api.Reason {
 	if t.Held() && len(sources) > 0 {
 		return reason.ClusterHeld.New()
 	}
+	if t.HoldsAllJobs() && !t.mayRunOnHold(t.jobs.get(name).current()) {
+		return reason.ClusterHeld.New()
+	}
 	return ""
+}
+
+// HoldsAllJobs reports whether there is a hold that also keeps jobs without data from starting. They may have been
+// stopped since the backup, and in a drill they would send mail with production's secrets.
+func (t *tables) HoldsAllJobs() bool { return t.Held() && t.fsmVersion >= 2 }
+
+// mayRunOnHold reports whether a job without data may be placed and stopped during the hold. The job may be nil.
+func (t *tables) mayRunOnHold(j *api.Job) bool {
+	if j == nil || j.Stopped || j.IsConsole() { // A person has asked for a console or a rehearsal.
+		return true
+	}
+	name := j.Name
+	if j.OneOff != nil {
+		name = j.Parent
+	}
+	_, running := slices.BinarySearch(t.hold.Running, name)
+	return running
+}
+
+// noteRunning records that a node has an instance of the job.
+func (s *state) noteRunning(job string) {
+	at, known := slices.BinarySearch(s.hold.Running, job)
+	if s.HoldsAllJobs() && !known {
+		s.hold.Running = slices.Insert(slices.Clip(s.hold.Running), at, job)
+		s.resourcesFreed()
+	}
 }
 
 func (t *tables) waitFor(o Orphan) api.Reason {
@@ -99,15 +130,19 @@ func (s *state) beginHold() {
 	}
 }
 
-// stopVanishedWriters runs when a node first registers after a restore. It stops the allocations that keep data, but
-// that the node no longer has. Otherwise, the node would start them again while a successor may run on another node.
-// Only a new placement waits for such a successor.
-func (s *state) stopVanishedWriters(old *api.Node, present []api.ID) {
+// stopVanished runs when a node first registers after a restore. It stops the allocations that the node no longer has.
+// Otherwise, the node would start them again, while a successor may run on another node, or the job has ended. Only a
+// new placement waits for that to be known. After the hold, this only matters for allocations that keep data.
+func (s *state) stopVanished(old *api.Node, present []api.ID) {
 	if old == nil || !old.Restored {
 		return
 	}
 	for _, a := range s.liveAllocations(s.handles[old.ID]) {
-		if slices.Contains(present, a.id) || !s.taskOf(&a).KeepsData() {
+		if slices.Contains(present, a.id) {
+			s.noteRunning(s.names[a.job])
+			continue
+		}
+		if !s.HoldsAllJobs() && !s.taskOf(&a).KeepsData() {
 			continue
 		}
 		j := s.jobs.get(s.names[a.job])
@@ -133,6 +168,7 @@ func (s *state) noteOrphans(n *api.Node, reported []Orphan) {
 		}
 		if s.Held() {
 			s.bindOrphan(o, n)
+			s.noteRunning(o.Job)
 		}
 	}
 	s.hold.Orphans = all

@@ -19,7 +19,10 @@ func TestNoPlanGoesAroundTheHold(t *testing.T) {
 	equal(t, "desired", row.Desired, api.DesiredRun)
 	equal(t, "with data", c.tryPlacement("db", 0, "n1"), reason.ClusterHeld.New())
 	c.register(testJob("web", api.JobService, 1))
-	equal(t, "without data", c.tryPlacement("web", 0, "n1"), "")
+	equal(t, "without data", c.tryPlacement("web", 0, "n1"), reason.ClusterHeld.New())
+	c.ok(&RegisterNode{Node: testNode("n3"), Ready: true,
+		Orphans: []Orphan{{ID: 1 << 20, Orphan: api.Orphan{Job: "web"}}}})
+	equal(t, "if a node still runs it", c.tryPlacement("web", 0, "n1"), "")
 }
 
 func TestJobWaitsForItsOrphan(t *testing.T) {

@@ -18,5 +18,6 @@ var migrations = stored.Format{
 		stored.Added[backupstate.Results]("Watch"),
 		stored.Added[BackedUpVolume]("Rollback"),
 		stored.Added[api.Node]("OutdatedVolumes"),
+		stored.Added[hold]("Running"),
 	},
 }

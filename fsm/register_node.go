@@ -125,7 +125,7 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 	s.noteReport(node.ID, known && old.Restored)
 	s.noteRollbacks(&node, old)
 	s.noteOrphans(&node, b.Orphans)
-	s.stopVanishedWriters(old, b.Present)
+	s.stopVanished(old, b.Present)
 	s.recoverLost(old, b.Running)
 	s.lockNewlyShared(&node)
 	s.unlockLeftovers(node.ID)

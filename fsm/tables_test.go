@@ -22,7 +22,7 @@ import (
 var sharedFields = []string{
 	"names", "nodes.order", "nodes.disconnected", "nodes.rebalance", "volumes.moves", "trust.root", "audit.Lines",
 	"certificates.account", "notifications.Cursors", "notifications.Pending", "ancestry", "refusedUploads",
-	"previews.Rows", "writeLocks", "hold.Copies", "hold.Orphans", "settings", "problems",
+	"previews.Rows", "writeLocks", "hold.Copies", "hold.Running", "hold.Orphans", "settings", "problems",
 }
 
 // localFields are not replicated, so a restore may change them.
@@ -195,7 +195,7 @@ func otherTablesStory(t failer) *cluster {
 	c.ok(&MoveVolume{Volume: "data", From: "n1", To: "n2"})
 	c.ok(&RaiseEpoch{})
 	newer := holder("n3", "host-n3", api.CopyRecord{ID: "newer", Replaces: []string{copyOn("n1")}})
-	newer.Orphans = []Orphan{{ID: 1 << 20}}
+	newer.Orphans = []Orphan{{ID: 1 << 20, Orphan: api.Orphan{Job: "web"}}}
 	c.ok(newer)
 
 	c.register(testJob("web", api.JobService, 1))

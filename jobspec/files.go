@@ -21,6 +21,10 @@ import (
 // directory. The error must not include the path.
 type ReadFunc func(path string) (string, error)
 
+// ErrWithheld is wrapped by the error of a ReadFunc for a .env that is meant for another namespace. A task's own
+// env_file then counts as missing.
+var ErrWithheld = errors.New("the file is meant for another namespace")
+
 // ReadFiles calls read for the files that sub's task file refers to, and returns the value for sub.Files. It only fails
 // if one of them is needed and can't be read.
 func ReadFiles(sub api.Submission, read ReadFunc) (map[string]string, error) {
@@ -118,7 +122,7 @@ func holdsSecrets(name, text string) bool {
 const maxEnvFiles = 16
 
 // EnvFileNames returns the files that stand for an env file in a namespace: the file itself, and for .env an optional
-// one such as .env.staging, which overrides it.
+// one such as .env.staging, which overrides it. The reader decides whether that namespace gets .env itself.
 func EnvFileNames(name, namespace string) []string {
 	inDefault := namespace == "" || namespace == api.DefaultNamespace
 	if path.Base(name) != ".env" || inDefault {
@@ -157,8 +161,11 @@ func (b *body) envFiles() (files []api.EnvFile, rng hcl.Range) {
 			b.p.addf(rng, `env_file must be a path or a list of paths, such as ".env"`)
 			return nil, rng
 		}
-		for i, name := range EnvFileNames(path.Clean(name.AsString()), b.p.namespace) {
-			files = append(files, api.EnvFile{Path: name, Optional: i > 0})
+		paths := EnvFileNames(path.Clean(name.AsString()), b.p.namespace)
+		// A preview's reader finds a .env that is meant for it. Other namespaces may have to do without.
+		withheld := len(paths) > 1 && !api.IsPreview(b.p.namespace)
+		for i, name := range paths {
+			files = append(files, api.EnvFile{Path: name, Optional: i > 0 || withheld})
 		}
 	}
 	return files, rng
@@ -176,8 +183,10 @@ func (b *body) readEnv(to *map[string]string, record func(api.EnvFile)) (secret 
 	for i, f := range files {
 		own := map[string]string{}
 		err := b.p.readEnvFile(f.Path, own, firstOf(b.p.inputs, *to, own, env))
-		mayBeMissing := f.Optional || record != nil
-		if errors.Is(err, fs.ErrNotExist) && mayBeMissing {
+		isDotEnv := path.Base(f.Path) == ".env"
+		mayBeMissing := record != nil || (f.Optional && !isDotEnv)
+		withheld := record != nil && errors.Is(err, ErrWithheld)
+		if withheld || (errors.Is(err, fs.ErrNotExist) && mayBeMissing) {
 			files[i].Missing = true
 		} else if err != nil {
 			b.p.addf(rng, "%s", err)

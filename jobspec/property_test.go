@@ -146,6 +146,17 @@ func FuzzParse(f *testing.F) {
 }
 
 // TestParseVariables parses files for -var-file.
+func TestErrorsInAVariablesFileQuoteNothing(t *testing.T) {
+	for _, src := range []string{"a=hush", `a = "hush\7"`, `a = "${hush}"`, `a = "hush`, "hush", "hush {}",
+		"hush = null", "a = hush()", `a = tonumber("hush")`, "hush = 1\nhush = 2", "a = 'hush'",
+		"a = \"hush\xff\""} {
+		_, err := ParseVariables([]byte(src), "prod.vars")
+		if err == nil || strings.Contains(fmt.Sprint(err, api.DetailsOf(err)), "hush") {
+			t.Errorf("%q: got %v", src, err)
+		}
+	}
+}
+
 func TestParseVariables(t *testing.T) {
 	got, err := ParseVariables([]byte("# prod\ntag = \"1.2\"\ncount = 3\ndebug = true\nhosts = [\"a\", # one\n  "+
 		"\"b\"]\nlimits = { web = 64 }\nname = upper(\"x\")\n"), "prod.vars")
@@ -180,12 +191,12 @@ task "t" {
 	for src, want := range map[string]string{
 		"a = 1\nb {}\n": "prod.vars:2:1: a variables file can only contain name = value assignments; " +
 			"blocks belong in the task file",
-		"a = null":          "prod.vars:1:5: a must not be null",
+		"a = null":          "prod.vars:1:5: the value must not be null",
 		"a = var.b":         "prod.vars:1:5: ",
-		"a = ((1":           "prod.vars:1:6: ( is never closed",
-		"a = \"${x}\"":      "prod.vars:1:8: unknown name \"x\"",
+		"a = ((1":           "prod.vars:1:6: the line is invalid",
+		"a = \"${x}\"":      "prod.vars:1:8: the line is invalid",
 		"tag \"1\"\n":       "prod.vars:1:",
-		"a = 1e5":           "prod.vars:1:5: numbers with an exponent are not supported",
+		"a = 1e5":           "prod.vars:1:5: the line is invalid",
 		"a = b\nc = d\n= 1": "prod.vars:3:1: ",
 	} {
 		if _, err := ParseVariables([]byte(src), "prod.vars"); api.CodeOf(err) != api.CodeInvalid ||

@@ -2,6 +2,7 @@ package jobspec
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"iter"
 	"maps"
@@ -242,16 +243,20 @@ func numberFromText(text string) (cty.Value, error) {
 }
 
 // ParseVariables parses a variables file consisting of name = value lines. It returns the values as strings suitable
-// for passing to Parse.
+// for passing to Parse. Any part of the file may be a password, so an error only has a position.
 func ParseVariables(src []byte, fileName string) (map[string]string, error) {
 	p := newParser(src, fileName, nil)
 	out := map[string]string{}
+	failure := func(rng hcl.Range, message string) error {
+		return api.ErrorIn(api.CodeInvalid, p.detail(rng, message), errors.New(message))
+	}
+	const invalid = `the line is invalid: write name = "value", with \\ for a backslash, \" for a quote and $${ for ${`
 	body := p.parse()
 	if body == nil {
-		return nil, p.err()
+		return nil, failure(p.sorted()[0].rng, invalid)
 	}
-	for _, b := range body.Blocks {
-		p.addf(b.DefRange(),
+	if len(body.Blocks) > 0 {
+		return nil, failure(body.Blocks[0].DefRange(),
 			"a variables file can only contain name = value assignments; blocks belong in the task file")
 	}
 	for _, a := range attributes(body) {
@@ -261,15 +266,15 @@ func ParseVariables(src []byte, fileName string) (map[string]string, error) {
 		}
 		switch {
 		case v.IsNull():
-			p.addf(a.Expr.Range(), "%s must not be null; remove it to use the default", a.Name)
+			return nil, failure(a.Expr.Range(), "the value must not be null; remove it to use the default")
 		case v.Type().IsPrimitiveType():
 			out[a.Name], _ = toString(v)
 		default:
 			out[a.Name] = string(a.Expr.Range().SliceBytes(p.src))
 		}
 	}
-	if err := p.err(); err != nil {
-		return nil, err
+	if len(p.list) > 0 {
+		return nil, failure(p.sorted()[0].rng, invalid)
 	}
 	return out, nil
 }

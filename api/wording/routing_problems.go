@@ -76,10 +76,14 @@ const Standby = "standby: a routing-only check does not pass"
 // LostRestrictions warns about the routes to which a job's next version admits more visitors.
 func LostRestrictions(before, next *api.Job) (warnings []api.Problem) {
 	for _, pattern := range before.RestrictionsMissingIn(next) {
-		warnings = append(warnings,
-			JobWarning(next.Name, pattern+" loses its 'password', 'auth' or 'from' setting", ""))
+		warnings = append(warnings, JobWarning(next.Name, LostRestriction(pattern), ""))
 	}
 	return warnings
+}
+
+// LostRestriction says that a route admits more visitors than before.
+func LostRestriction(pattern string) string {
+	return pattern + " loses its 'password', 'auth' or 'from' setting"
 }
 
 // RestrictionsKept says that a revert leaves the restrictions of a job's routes as they are.

@@ -261,3 +261,11 @@ type Driver interface {
 	// Close releases the driver's resources. Instances keep running.
 	Close() error
 }
+
+// A driver sets UnsentSysctl to MaxUnsentBytes in each network that it makes for an instance. Otherwise, the kernel
+// queues up to 4 MiB in the program's socket for each slow reader. Data in flight doesn't count, so a fast reader is
+// no slower.
+const (
+	UnsentSysctl   = "net.ipv4.tcp_notsent_lowat"
+	MaxUnsentBytes = "131072"
+)

@@ -17,12 +17,12 @@ func (r *Root) PackArtifact(ctx context.Context, source string, leftOut func(str
 		return nil, err
 	}
 	return ociarchive.PackArtifact(ctx, source, func(name string) bool {
-		base := path.Base(name)
-		isEnvFile := base == ".env" || strings.HasPrefix(base, ".env.")
-		omit := isEnvFile || r.hides(filepath.Join(source, name))
+		omit := isEnvFile(path.Base(name)) || r.hides(filepath.Join(source, name))
 		if omit {
 			leftOut(name)
 		}
 		return omit
 	})
 }
+
+func isEnvFile(base string) bool { return base == dotEnv || strings.HasPrefix(base, dotEnv+".") }

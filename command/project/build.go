@@ -146,11 +146,14 @@ func (b *Build) copyContext(ctx context.Context, dir string) error {
 			return skip(entry)
 		case ignored && (!readableDir || !b.hasExceptionBelow(name)):
 			return skip(entry)
-		case b.root.hides(path):
+		case b.root.hides(path), b.ignoredAtTop(name) && !b.root.userNames(path):
 			if !ignored {
 				b.LeftOut = append(b.LeftOut, path)
 			}
 			return skip(entry)
+		case entry.Type().IsRegular() && b.root.withholds(path):
+			// The namespace's own file can't take its place, because the image may be promoted to production.
+			err = fmt.Errorf("%s is for the default namespace: to build it into this image, add -allow-read %[1]s", path)
 		case err == nil:
 			err = copyEntry(path, filepath.Join(b.Context, name))
 		}
@@ -159,6 +162,21 @@ func (b *Build) copyContext(ctx context.Context, dir string) error {
 		}
 		return nil
 	})
+}
+
+// ignoredAtTop reports whether name is an env file that the ignore file would exclude if it weren't in a subdirectory.
+// Unlike in .gitignore, a line such as .env only applies to the top, which few people expect.
+func (b *Build) ignoredAtTop(name string) bool {
+	base := filepath.Base(name)
+	if !isEnvFile(base) {
+		return false
+	}
+	excepted := slices.ContainsFunc(b.ignored.Patterns(), func(p *patternmatcher.Pattern) bool {
+		matches, _ := filepath.Match(p.String(), name)
+		return p.Exclusion() && matches
+	})
+	ignored, _ := b.ignored.MatchesOrParentMatches(base) // The caller has already used the patterns.
+	return ignored && !excepted
 }
 
 func skip(entry fs.DirEntry) error {

@@ -37,6 +37,15 @@ func (r *Root) walk(ctx context.Context, source string, covered map[string]bool,
 			return nil
 		case err != nil || ctx.Err() != nil:
 			return cmp.Or(err, ctx.Err())
+		case isEntry && info.Mode().IsRegular() && r.withholds(file):
+			own, err := r.replaceDotEnv(file)
+			if err == nil {
+				info, err = os.Stat(own)
+			}
+			if err != nil {
+				return fmt.Errorf("%s: %w", name, err)
+			}
+			return visit(own, name, info)
 		case info.Mode().Type()&^(fs.ModeDir|fs.ModeSymlink) == 0: // a regular file, a directory or a link
 			return visit(file, name, info)
 		case name == ".":

@@ -22,6 +22,9 @@ type Root struct {
 	homes   homes
 	secret  []string // see MarkSecret
 	tracked *Tracked // see Limit
+
+	credentials []string // see MarkCredentials
+	ownEnvFile  string   // see WithholdDotEnv
 }
 
 // New returns the project in dir. It may also read the allowed paths, under the same rules as its own directory. An
@@ -110,13 +113,16 @@ func (e *Refusal) Error() string { return e.reason }
 func (e *Refusal) Unwrap() error { return e.cause }
 
 // Resolve follows the links in path. It returns a *Refusal if the project may not read the result. If a preview can't
-// read a .env, Resolve returns the preview's own env file instead.
+// read a .env, Resolve returns the preview's own env file instead. For other namespaces, see WithholdDotEnv.
 func (r *Root) Resolve(path string) (string, error) {
+	if r.withholds(path) {
+		return r.replaceDotEnv(path)
+	}
 	target, err := r.confine(path)
 	if err == nil {
 		err = r.checkTracked(target)
 	}
-	previewEnvFile := r.tracked != nil && filepath.Base(path) == ".env"
+	previewEnvFile := r.tracked != nil && filepath.Base(path) == dotEnv
 	if err != nil && previewEnvFile {
 		if own, err := r.Resolve(filepath.Join(filepath.Dir(path), r.tracked.envFile)); err == nil {
 			return own, nil
@@ -155,6 +161,12 @@ func (r *Root) UserAllows(target string) bool {
 	})
 }
 
+// userNames reports whether the user has allowed this very file, and not just a directory around it.
+func (r *Root) userNames(path string) bool {
+	target, err := RealPath(path)
+	return err == nil && slices.Contains(r.allowed, target)
+}
+
 // whyPrivate returns a reason if the way from dir to path enters a place that holds credentials. The path to dir
 // itself doesn't count, because a project may be kept in a place such as ~/.cache.
 func (r *Root) whyPrivate(dir, path string) string {
@@ -183,7 +195,10 @@ func (r *Root) whyPrivateEntry(path string) string {
 // hides reports whether a walk through a permitted directory must leave out an entry.
 func (r *Root) hides(entry string) bool {
 	private := r.whyPrivateEntry(entry) != "" && !r.UserAllows(entry)
-	return private || r.checkTracked(entry) != nil
+	if private || r.checkTracked(entry) != nil {
+		return true
+	}
+	return r.isCredential(entry) && !r.userNames(entry)
 }
 
 // Open opens a regular file. It refuses pipes and devices, because reading them may never end.

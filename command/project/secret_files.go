@@ -36,7 +36,7 @@ type secretFiles struct {
 	size   int64
 }
 
-// addIfSecret adds a regular file if it is an env file or has a private key. It returns nil for other files.
+// addIfSecret adds a regular file if it is an env file or has a key or token. It returns nil for other files.
 func (s *secretFiles) addIfSecret(file, name string, info fs.FileInfo) (*api.SecretFile, error) {
 	secret, err := isSecret(file, info.Size())
 	if !secret && !slices.Contains(s.marked, file) {
@@ -57,13 +57,13 @@ func isSecret(file string, size int64) (bool, error) {
 	example := slices.Contains([]string{".example", ".sample", ".dist", ".template"}, extension)
 	switch {
 	case strings.HasPrefix(base, ".env.") && !example, base == "acme.json",
-		slices.Contains([]string{".env", ".p12", ".pfx", ".jks", ".keystore"}, extension):
+		slices.Contains([]string{".env", ".p12", ".pfx", ".jks", ".keystore", ".vars"}, extension):
 		return true, nil
 	case size > maxKeyFile:
 		return false, nil
 	}
 	content, err := os.ReadFile(file)
-	return extension == ".key" || privateKey.Match(content), err
+	return extension == ".key" || privateKey.Match(content) || HasCredential(string(content)), err
 }
 
 // TooLarge is the error for a directory that exceeds a limit.

@@ -23,7 +23,9 @@ const dotEnv = ".env"
 // variables nor the SSH agent unless the user hands them over.
 func buildSecrets(ctx context.Context, s *cli.Session, files *Files, j *api.Job,
 	b api.Build) (options, env []string, err error) {
-	read := files.reader(j.Source.FileName)
+	local := *files
+	local.ownEnvFile = "" // A build's secrets stay on this computer, so they may come from .env for any namespace.
+	read := local.reader(j.Source.FileName)
 	for i, secret := range b.Secrets {
 		value, err := buildSecretValue(s, read, secret)
 		if err != nil {

@@ -110,17 +110,18 @@ func extendIgnoreFiles(ctx context.Context, s *cli.Session, jobs []*api.Job) err
 }
 
 func (d dockerignore) missingLines(ctx context.Context, s *cli.Session, paths []string) []string {
-	lines := d.admitted(filepath.Join(d.context, dotEnv+".*"))
+	lines := d.admitted(filepath.Join(d.context, "**", dotEnv+".*"))
 	if len(lines) > 0 {
 		// Committed files such as .env.example are not secrets, and some builds need them.
-		tracked, _ := runGit(ctx, s, d.context, "ls-files", "--", dotEnv+".*")
+		tracked, _ := runGit(ctx, s, d.context, "ls-files", "--", dotEnv+".*", "*/"+dotEnv+".*")
 		for name := range strings.FieldsSeq(tracked) {
 			if path := filepath.Join(d.context, name); len(d.admitted(path)) > 0 {
 				lines = append(lines, "!"+name)
 			}
 		}
 	}
-	paths = append(paths, filepath.Join(d.context, dotEnv))
+	paths = slices.DeleteFunc(paths, func(path string) bool { return filepath.Base(path) == dotEnv })
+	paths = append(paths, filepath.Join(d.context, "**", dotEnv))
 	text, _ := readProjectFile(d.root, d.dockerfile, api.MaxSourceBytes)
 	needsGit := regexp.MustCompile(`[ =/]\.git\b|git (describe|rev-parse|log)`).MatchString(text)
 	if !needsGit {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"cube/api"
@@ -23,6 +24,9 @@ type Files struct {
 	allowed cli.StringList
 	secret  []string         // the files that a Compose project names as env files or secrets
 	tracked *project.Tracked // set for a preview
+
+	credentials []string // the token file and the variables files
+	ownEnvFile  string   // see project.Root.WithholdDotEnv
 }
 
 // Declare declares -allow-read.
@@ -56,7 +60,9 @@ func (p *Files) repository(fileName string) *project.Root {
 
 func (p *Files) root(dir string) *project.Root {
 	root := project.New(dir, p.allowed)
-	root.MarkSecret(p.secret)
+	root.MarkSecret(slices.Concat(p.secret, p.credentials))
+	root.MarkCredentials(p.credentials)
+	root.WithholdDotEnv(p.ownEnvFile)
 	root.Limit(p.tracked)
 	return root
 }

@@ -1,11 +1,13 @@
 package submit
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"maps"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -36,6 +38,19 @@ func (v *Inputs) Declare(f *flag.FlagSet) {
 		"Read variables from a `file`, one name = value per line. Can be repeated. The last value wins.")
 	f.Var(&v.profiles, "profile", "Also run the services of the Compose profile with this `name`. Can be repeated.")
 	v.Files.Declare(f)
+}
+
+// withholdSecrets keeps the command's own secrets out of all uploads, and production's .env out of other namespaces.
+// A preview gets even less: see Files.startAt.
+func (v *Inputs) withholdSecrets(s *cli.Session) {
+	v.Files.credentials = slices.Clone(v.varFiles)
+	if path := s.Getenv("CUBE_TOKEN_FILE"); path != "" {
+		v.Files.credentials = append(v.Files.credentials, path)
+	}
+	namespace := cmp.Or(s.Flags.Namespace, api.DefaultNamespace)
+	if namespace != api.DefaultNamespace && !api.IsPreview(namespace) {
+		v.Files.ownEnvFile = jobspec.OwnEnvFile(namespace)
+	}
 }
 
 // complete adds the namespace, and the files that the named task file refers to.

@@ -28,6 +28,7 @@ type Project struct {
 func Read(ctx context.Context, s *cli.Session, inputs *Inputs, source Source) (*Project, error) {
 	p := &Project{s: s, source: source, inputs: inputs}
 	inputs.Files.startAt(ctx, s, source)
+	inputs.withholdSecrets(s)
 	defer inputs.Files.noteLeftOut(s)
 	var err error
 	p.Submission, err = p.read(ctx)
@@ -99,6 +100,7 @@ func (p *Project) Plan(ctx context.Context, cluster api.Cluster) (*api.Forecast,
 type Terms struct {
 	CheckIndex                     *uint64
 	AcceptPublic, AcceptHostAccess []string
+	DropRestrictions               bool
 }
 
 // Submit builds and uploads the project's images, and registers its jobs. It doesn't wait for them to run.
@@ -114,6 +116,7 @@ func (p *Project) Submit(ctx context.Context, cluster api.Cluster, terms Terms) 
 	p.Submission.Commit = currentCommit(ctx, p.s, p.Submission.FileName)
 	p.Submission.Pull = p.pull
 	p.Submission.AcceptPublic = terms.AcceptPublic
+	p.Submission.DropRestrictions = terms.DropRestrictions
 	p.Submission.AcceptHostAccess = terms.AcceptHostAccess
 	if err := p.buildAndPush(ctx, cluster); err != nil {
 		return nil, err

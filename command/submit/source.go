@@ -13,6 +13,7 @@ import (
 	"cube/api"
 	"cube/api/brief"
 	"cube/command/cli"
+	"cube/command/project"
 	"cube/jobspec"
 )
 
@@ -87,10 +88,21 @@ func (p *Files) ReadTaskFile(stdin io.Reader, file Source) (name string, source 
 		err = errors.New("this is a Nomad job. " + howToConvert(path))
 	case jobspec.IsSettings(source):
 		err = errors.New("these are the cluster's settings. To apply them, run: cube settings apply " + cli.ShellQuote(path))
+	case isSecretFile(path, string(source)):
+		err = errors.New("this is no task file: it only has variables, a token or a key. Pass variables with -var-file")
 	default:
 		return name, source, nil
 	}
 	return "", nil, cli.Failed(err, "reading %q", path)
+}
+
+// isSecretFile recognizes a file that was taken for a task file by mistake, and whose lines the errors would quote.
+func isSecretFile(path, text string) bool {
+	if extension := filepath.Ext(path); extension == ".vars" || extension == dotEnv {
+		return true
+	}
+	hasBlock := strings.Contains(text, "{")
+	return !hasBlock && (strings.Contains(text, "=") || project.HasCredential(text))
 }
 
 // howToConvert returns the command that converts a file to a task file.

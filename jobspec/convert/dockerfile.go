@@ -101,7 +101,7 @@ func (c *conversion) writeEnvFile(task *node) map[string]string {
 	// Running the task file reports syntax errors.
 	_, _ = shell.ParseEnvFile(text, env, func(name string) (string, bool) { return env[name], true })
 	task.attr("env_file", quote(path.Join(c.Dir, dotEnv)), 1).
-		note("Cube encrypts these values and never shows them. With -namespace staging, .env.staging overrides them.")
+		note("Cube encrypts these values and never shows them. With -namespace staging, .env.staging takes their place.")
 	c.noteIfOutside(dotEnv)
 	return env
 }

@@ -3,6 +3,7 @@ package docker
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -43,6 +44,8 @@ func checkHostConfig(h *container.HostConfig, c *driver.Config) error {
 	if h.Runtime != "" && !slices.Contains(c.Access.Runtimes, h.Runtime) {
 		return fmt.Errorf("runtime %s is not in the node's docker_runtimes", h.Runtime)
 	}
+	sysctls := maps.Clone(h.Sysctls)
+	delete(sysctls, driver.UnsentSysctl) // Cube sets it.
 	asOptions := map[string]any{
 		"cap_add":       []string(h.CapAdd),
 		"cgroupns_mode": h.CgroupnsMode,
@@ -50,7 +53,7 @@ func checkHostConfig(h *container.HostConfig, c *driver.Config) error {
 		"ipc_mode":      h.IpcMode,
 		"pids_limit":    *cmp.Or(h.PidsLimit, new(int64)),
 		"security_opt":  h.SecurityOpt,
-		"sysctls":       h.Sysctls,
+		"sysctls":       sysctls,
 	}
 	if granted := api.HostSettings(asOptions); len(granted) > 0 {
 		return fmt.Errorf("%s is not allowed", granted[0])

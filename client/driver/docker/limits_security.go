@@ -1,6 +1,7 @@
 package docker
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/docker/docker/api/types/container"
@@ -56,6 +57,10 @@ func hostConfig(c *driver.Config, o *options, init bool) *container.HostConfig {
 		},
 	}
 	o.passed.apply(h)
+	if h.NetworkMode == "" { // The container has a network of its own.
+		h.Sysctls = map[string]string{driver.UnsentSysctl: driver.MaxUnsentBytes}
+		maps.Copy(h.Sysctls, o.sysctls)
+	}
 	return h
 }
 

@@ -52,7 +52,8 @@ func (i *isolation) ociConfig(dir, name string, user sandboxUser, c *driver.Conf
 			Namespaces: []specs.LinuxNamespace{{Type: specs.MountNamespace}, {Type: specs.PIDNamespace},
 				{Type: specs.IPCNamespace}, {Type: specs.UTSNamespace}, {Type: specs.NetworkNamespace}},
 			Sysctl: map[string]string{"net.ipv4.ip_unprivileged_port_start": "0", // as in a container
-				"net.ipv4.ping_group_range": fmt.Sprint(user.gid, user.gid)},
+				"net.ipv4.ping_group_range": fmt.Sprint(user.gid, user.gid),
+				driver.UnsentSysctl:         driver.MaxUnsentBytes},
 			// The supervisor sets what limits it can. Without these, the sandbox must not start.
 			Resources: &specs.LinuxResources{
 				Memory:  &specs.LinuxMemory{Limit: new(c.Resources.MemoryLimit() << 20)},

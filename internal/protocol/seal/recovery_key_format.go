@@ -3,7 +3,9 @@ package seal
 import (
 	"encoding/hex"
 	"errors"
+	"regexp"
 	"strings"
+	"sync"
 )
 
 // recoveryPrefix lets people and secret scanners recognize a recovery key.
@@ -21,3 +23,12 @@ func ParseRecoveryKey(text string) (*Key, error) {
 	}
 	return ParseKey(raw)
 }
+
+// ContainsRecoveryKey reports whether any part of text looks like a recovery key.
+func ContainsRecoveryKey(text string) bool {
+	return strings.Contains(text, recoveryPrefix) && recoveryKeyRegexp().MatchString(text)
+}
+
+var recoveryKeyRegexp = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(recoveryPrefix + "[0-9a-f]{64}")
+})

@@ -101,10 +101,6 @@ func TestRestoreOnServerWithClient(t *testing.T) {
 				c := NewBoth(t, 1, 0)
 				a := c.Servers[0]
 				c.NodesReady(1, time.Minute)
-				other := New(t, 1, 0)
-				other.Leader()
-				saveSnapshot(t, other).restore(t, c) // the wrong backup, which stays on hold
-				time.Sleep(time.Minute)
 				c.Submit(fakeTask("web", "count = 1"))
 				c.Runs("web", 1, time.Minute)
 				if !test.running {
@@ -116,6 +112,13 @@ func TestRestoreOnServerWithClient(t *testing.T) {
 					c.Runs("report", 1, time.Minute)
 				}
 				replaced := saveSnapshot(t, c)
+				a.check(a.Stop())
+				a.check(os.RemoveAll(filepath.Join(a.DataDir(), "server")))
+				a.cfg.Server.AfterApply = nil // Its new log is unrelated to the old one.
+				a.Start()
+				c.Leader()
+				replaced.restore(t, c) // Only a cluster on hold can be replaced although it has jobs.
+				c.NodesReady(1, time.Minute)
 				original.restore(t, c)
 
 				if test.running {
@@ -130,6 +133,8 @@ func TestRestoreOnServerWithClient(t *testing.T) {
 					c.Runs("web", 1, time.Minute)
 					return
 				}
+				time.Sleep(2 * time.Minute)
+				c.resume()
 				for range 2 { // The switch must survive a restart.
 					time.Sleep(2 * time.Minute) // The lost node is marked as down.
 					c.NodesReady(1, 0)

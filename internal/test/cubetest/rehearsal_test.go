@@ -80,6 +80,11 @@ func TestRehearsal(t *testing.T) {
 		o.expect(0, "volume list", " Rehearsal ", "passed")
 		o.expect(2, rehearse+"-timeout 5s db-data -- exit 3", "within 5s", "code 3")
 		o.expect(0, "volume list", "failed")
+		o.expect(2, rehearse+"-timeout 5s db-data -- echo hush ; exit 1", "code 1: hush")
+		stored := o.cube("volume list -json").out
+		if !strings.Contains(stored, "code 1") || strings.Contains(stored, "hush") {
+			o.t.Errorf("want the exit code without the output, got %s", stored)
+		}
 		o.eligible(o.Clients[0], false)
 		o.expect(1, rehearse+"-node n1 db-data -- echo", "no node can run")
 

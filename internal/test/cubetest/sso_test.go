@@ -146,6 +146,20 @@ func (i *issuer) finish(r api.SSOFinish) (*api.IssuedToken, error) {
 	return i.as("").FinishSSO(i.t.Context(), r, api.WriteMeta{})
 }
 
+func TestGrantForAllBranches(t *testing.T) {
+	withIssuer(t, func(t *testing.T, i *issuer) {
+		LeaderOf(i.servers...).As("root").Expect(400, "'github:repository_id=42,ref=*'", "POST /v1/access/grants",
+			api.GrantRequest{Who: "github:repository_id=42", Role: api.RoleCI})
+		i.grant("github:repository_id=42,ref=*", api.RoleCI)
+		if _, err := i.exchange(i.sign(idClaims{"ref": "feature"})); err != nil {
+			t.Error(err)
+		}
+		if _, err := i.exchange(i.sign(idClaims{"repository_id": 4})); err == nil {
+			t.Error("another repository was admitted")
+		}
+	})
+}
+
 func TestSSORefusesIDTokens(t *testing.T) {
 	tier.Slow(t)
 	withIssuer(t, func(t *testing.T, i *issuer) {
@@ -154,7 +168,8 @@ func TestSSORefusesIDTokens(t *testing.T) {
 			"work:email_verified=true", "work:name=alice", "work:@example.com", "work:realm_access.roles=dev",
 			"work:a@example.com,b@example.com", "work:email=alice", "work:groups=dev,iss=https://other.test",
 			"work:a@example.com,email_verified=false", "work:jti=1", "github:repository_id=42,ref=a,ref=b",
-			"work:a@example.com "} {
+			"work:a@example.com ", "github:repository_id=42", "github:repository_id=42,event_name=push", "github:ref=*",
+			"github:repository_id=42,ref=v*", "work:ref=*"} {
 			leader.As("root").Expect(400, "", "POST /v1/access/grants", api.GrantRequest{Who: who, Role: api.RoleCI})
 		}
 		i.grant("github:repository_id=42,ref=main", api.RoleCI)

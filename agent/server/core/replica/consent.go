@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -34,7 +35,7 @@ func (r *Replica) Apply(body fsm.Body, o Origin) (fsm.Result, error) {
 		c := r.command(body, o)
 		proposal, refusal := r.judge(c, o.Permissions, clearance, alone)
 		if suspected := api.LossesOf(refusal); len(suspected) > 0 {
-			refusal = r.checkLosses(suspected, o.Consent)
+			refusal = r.checkLosses(suspected, o)
 			if refusal == nil {
 				clearance.Disproved = append(clearance.Disproved, suspected...)
 				continue
@@ -66,6 +67,9 @@ func (r *Replica) judge(c *fsm.Command, p *api.Permissions, clearance fsm.Cleara
 			return Proposal{err: err}, nil
 		}
 	}
+	if err := r.authorizeConsent(c, p, clearance); err != nil {
+		return Proposal{}, err
+	}
 	c.Verdict, refusal = r.machine.Judge(c, clearance)
 	if refusal != nil {
 		return Proposal{}, refusal
@@ -74,6 +78,33 @@ func (r *Replica) judge(c *fsm.Command, p *api.Permissions, clearance fsm.Cleara
 		return Proposal{err: err}, nil
 	}
 	return r.enqueue(c), nil
+}
+
+// authorizeConsent refuses a command that only passes the guard with a consent that its caller may not give.
+func (r *Replica) authorizeConsent(c *fsm.Command, p *api.Permissions, clearance fsm.Clearance) error {
+	consents := len(clearance.Loss)+len(clearance.Off) > 0
+	if !consents || p == nil || p.Allows(api.CapExec, api.AllNamespaces) {
+		return nil
+	}
+	_, err := r.machine.Judge(c, fsm.Clearance{}) // The caller's own attempt reports any other error.
+	for _, l := range api.LossesOf(err) {
+		saysOff := l.Kind == api.LossSecondWriter && clearance.SaysOff(l.Data.NodeID, l.Data.NodeName)
+		if !saysOff && !clearance.CoversLoss(&l) {
+			continue
+		}
+		if !mayAccept(p, l) {
+			return api.Errorf(api.CodeForbidden, "%s can't accept the loss of data, because it lacks the %q capability", p.Who, api.CapExec).
+				WithHint("Ask somebody with the role developer to run the command")
+		}
+	}
+	return nil
+}
+
+// mayAccept reports whether the caller may accept a loss. That is a person's decision, and a pipeline would repeat it
+// in every run. A preview's data is an exception, because a pipeline may delete the whole preview. p may be nil.
+func mayAccept(p *api.Permissions, l api.Loss) bool {
+	namespace := api.NamespaceOf(cmp.Or(l.Data.Job, l.Job, l.Data.Volume, l.Name))
+	return p == nil || api.IsPreview(namespace) || p.Allows(api.CapExec, namespace)
 }
 
 // checkLockOut sends a write back to be authorized again if a namespace has got host access in the meantime. Call it
@@ -89,15 +120,20 @@ func (r *Replica) checkLockOut(p *api.Permissions) error {
 }
 
 // checkLosses returns nil if none of the losses is real.
-func (r *Replica) checkLosses(suspected []api.Loss, c api.Consent) error {
+func (r *Replica) checkLosses(suspected []api.Loss, o Origin) error {
 	l, err := r.CurrentLeadership()
 	if err != nil {
 		return err
 	}
-	if losses := r.inspector.Inspect(l.Context(), suspected, c); len(losses) > 0 {
-		return wording.LossError(losses)
+	losses := r.inspector.Inspect(l.Context(), suspected, o.Consent)
+	if len(losses) == 0 {
+		return nil
 	}
-	return nil
+	refusal := wording.LossError(losses)
+	if losses[0].Name != "" && !mayAccept(o.Permissions, losses[0]) {
+		refusal.Message += ".\nOnly somebody with the role developer can do that, and " + o.Who + " can't"
+	}
+	return refusal
 }
 
 // refuse commits a refused command's audit entry, but not the command, so that no later build can carry it out. The

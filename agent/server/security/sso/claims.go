@@ -64,7 +64,7 @@ func (c claims) has(name, value string) bool { return slices.Contains(c.values(n
 
 func (c claims) match(set api.ClaimSet) bool {
 	for _, want := range set.Claims {
-		if !c.has(want.Name, want.Value) {
+		if !want.IsAllBranches() && !c.has(want.Name, want.Value) {
 			return false
 		}
 	}
@@ -154,6 +154,9 @@ const (
 	// ownerClaims name a repository or its owner at GitHub, GitLab, Buildkite and CircleCI.
 	ownerClaims = `sub repository repository_id repository_owner repository_owner_id project_id project_path
 		namespace_id namespace_path organization_id organization_slug oidc.circleci.com/project-id`
+	// branchClaims name a branch or tag at the same services, or an environment that has its own list of branches.
+	branchClaims = `sub ref ref_path workflow_ref ci_config_ref_uri environment build_branch build_tag
+		oidc.circleci.com/vcs-ref`
 	// weakClaims are the usual ones that everybody has, or that people choose themselves.
 	weakClaims = `iss aud azp typ acr amr nonce exp iat nbf auth_time email_verified phone_number
 		phone_number_verified name given_name family_name middle_name nickname preferred_username profile picture
@@ -201,9 +204,17 @@ func isFullAddress(email string) bool { return strings.Contains(strings.Trim(ema
 func (p Provider) checkNarrow(set api.ClaimSet) error {
 	owner := func(c api.Claim) bool { return slices.Contains(strings.Fields(ownerClaims), c.Name) }
 	strong := func(c api.Claim) bool { return !slices.Contains(strings.Fields(weakClaims), c.Name) }
+	branch := func(c api.Claim) bool {
+		onlyProtected := c.Name == "ref_protected" && c.Value == "true"
+		return onlyProtected || slices.Contains(strings.Fields(branchClaims), c.Name)
+	}
 	switch {
+	case !p.forPipelines() && slices.ContainsFunc(set.Claims, api.Claim.IsAllBranches):
+		return api.Errorf(api.CodeInvalid, "people have no branches: leave ref out of %s", set)
 	case p.forPipelines() && !slices.ContainsFunc(set.Claims, owner):
 		return api.Errorf(api.CodeInvalid, "anybody's pipeline could match %s: add repository_id, repository_owner_id, project_id, namespace_id or sub", set)
+	case p.forPipelines() && !slices.ContainsFunc(set.Claims, branch):
+		return api.Errorf(api.CodeInvalid, "anybody who can push a branch could match %[1]s: name one, as in %[1]s,ref=refs/heads/main (on GitLab, ref_path), or write '%[1]s,ref=*' for all", set)
 	case !slices.ContainsFunc(set.Claims, strong):
 		return api.Errorf(api.CodeInvalid, "anybody with an account could match %s: use groups, email or sub", set)
 	}

@@ -38,10 +38,11 @@ type Loop struct {
 	checked map[string]time.Time // when each layer was last read back, by ID; guarded by busy
 	interim string               // the name of the latest interim backup; guarded by busy
 
-	mu     sync.Mutex
-	status api.BackupTarget // guarded by mu
-	due    time.Time        // guarded by mu
-	needs  dataNeeds        // as in the latest backup, or at the loop's start; guarded by mu
+	mu          sync.Mutex
+	status      api.BackupTarget // guarded by mu
+	due         time.Time        // guarded by mu
+	needs       dataNeeds        // as in the latest backup, or at the loop's start; guarded by mu
+	credentials credentialSet    // in the latest backup
 	// onlyLayers is set if the last attempt backed up the state, but not all layers. It is guarded by mu.
 	onlyLayers bool
 }
@@ -50,7 +51,8 @@ type Loop struct {
 func NewLoop(t Target, source Source, state func() *fsm.Snapshot, images *images.Service, logger hclog.Logger) *Loop {
 	return &Loop{target: t, source: source, state: state, images: images, logger: logger.With("to", t.To),
 		busy: make(chan struct{}, 1), checked: map[string]time.Time{}, needs: dataNeedsOf(state()),
-		status: api.BackupTarget{To: t.To, Every: t.Every, Unknown: true}}
+		credentials: credentialsOf(state(), time.Now()),
+		status:      api.BackupTarget{To: t.To, Every: t.Every, Unknown: true}}
 }
 
 // Run writes a backup whenever one is due, until ctx is done. It always returns nil, because a failing store must not
@@ -169,7 +171,7 @@ func (l *Loop) backUp(ctx context.Context, why reason) (*api.Backup, error) {
 	}
 	b.To = l.target.To
 	l.logger.Info("verified a backup", "name", b.Name, "bytes", b.Size, "jobs", b.Jobs)
-	l.setNeeds(dataNeedsOf(state))
+	l.noteSaved(state)
 	obsolete := l.replaceInterim(existing, s, b.Name, why)
 	if why == interim { // An interim backup must not shift the schedule.
 		started = l.nextAttempt().Add(-l.target.Every) // complete adds the interval again.

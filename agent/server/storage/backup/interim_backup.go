@@ -2,6 +2,7 @@ package backup
 
 import (
 	"slices"
+	"time"
 
 	"cube/api"
 	"cube/fsm"
@@ -59,12 +60,16 @@ func (needs dataNeeds) addVersions(state *fsm.Snapshot) {
 	}
 }
 
-// needsInterim reports whether the state has a need that the latest backup lacks. It returns false while backups fail,
-// because old backups aren't deleted then, and interim backups would pile up.
+// needsInterim reports whether the state has a need or a revocation that the latest backup lacks. It returns false
+// while backups fail, because old backups aren't deleted then, and interim backups would pile up.
 func (l *Loop) needsInterim() bool {
-	current := dataNeedsOf(l.state())
+	state, now := l.state(), time.Now()
+	current, valid := dataNeedsOf(state), credentialsOf(state, now)
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.credentials.anyRevokedIn(valid, now) {
+		return l.status.Error == ""
+	}
 	for need := range current {
 		if !l.needs[need] {
 			return l.status.Error == ""
@@ -73,10 +78,13 @@ func (l *Loop) needsInterim() bool {
 	return false
 }
 
-func (l *Loop) setNeeds(needs dataNeeds) {
+// noteSaved records what the latest backup has.
+func (l *Loop) noteSaved(state *fsm.Snapshot) {
+	needs, valid := dataNeedsOf(state), credentialsOf(state, time.Now())
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.needs = needs
+	l.credentials = valid
 }
 
 // replaceInterim takes note of a new backup, and returns the files that it makes obsolete. A new leader doesn't know

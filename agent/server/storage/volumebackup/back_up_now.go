@@ -84,6 +84,11 @@ func (s *Service) selectSources(p *api.Permissions, name, instance string) (sele
 func (s *Service) backUpNow(ctx context.Context, from *source, to store, consent api.Consent,
 	progress func(api.VolumeBackupProgress)) (m *manifest, _ error) {
 	p := api.PermissionsFrom(ctx)
+	if consent.CoversVolume(from.Volume) {
+		if err := p.Require(api.CapExec, from.job.Namespace()); err != nil { // A pipeline can't accept a loss.
+			return nil, err
+		}
+	}
 	report := func(step api.VolumeBackupProgress) {
 		step.Instance, step.To = from.instance(), to.nameFor(p)
 		if progress != nil {

@@ -34,11 +34,21 @@ type rehearsal struct {
 	row    model.AllocationRow
 	worker rpc.Worker
 	said   string
+	output string // what the program or the command printed along with said
 	result api.Rehearsal
 }
 
 // notPassed is an error that says something about the backup, unlike one of the cluster.
 type notPassed struct{ error }
+
+// withOutput is an error together with what a program has printed. That may be a password, so only the caller gets it.
+// It is no part of the message, which is stored and logged.
+type withOutput struct {
+	notPassed
+	output string
+}
+
+func (e withOutput) Unwrap() error { return e.notPassed }
 
 // RehearseVolumeBackup implements api.VolumeBackups.
 func (s *Service) RehearseVolumeBackup(ctx context.Context, name string, request api.RehearsalRequest,
@@ -116,6 +126,9 @@ func (r *rehearsal) run(ctx context.Context, by replica.Origin) error {
 	}
 	r.result.Time = r.replica.Time()
 	record := &fsm.RecordRehearsal{Lineages: map[string]string{}, Result: r.result.RehearsalRecord}
+	if e, ok := errors.AsType[withOutput](err); ok {
+		r.result.Failure = appendOutput(r.result.Failure, e.output)
+	}
 	latest := r.request.Backup == "latest" && r.request.At.IsZero()
 	for _, m := range r.backups { // Other data says nothing about what a recovery would get.
 		present := func(v fsm.BackedUpVolume) bool { return m.isPastOf(v) && !v.Undecided().StartedOver }
@@ -170,11 +183,16 @@ func (r *rehearsal) awaitPlacement(ctx context.Context, job string) (err error) 
 
 func joinLines(text string) string { return strings.Join(strings.Fields(text), " ") }
 
-func (r *rehearsal) say(message string) {
-	if message == "" || message == r.said {
+func (r *rehearsal) say(message string) { r.sayWithOutput(message, "") }
+
+func (r *rehearsal) sayWithOutput(message, output string) {
+	repeated := message == r.said && output == r.output
+	if message == "" || repeated {
 		return
 	}
 	r.said = message
+	r.output = output
+	message = appendOutput(message, output)
 	if r.progress != nil {
 		r.progress(api.VolumeBackupProgress{Instance: r.result.Instance, Stage: api.BackupChecking, Message: message})
 	}

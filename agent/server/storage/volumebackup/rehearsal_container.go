@@ -61,11 +61,10 @@ func (r *rehearsal) keepAlive(ctx context.Context) error {
 	if err != nil {
 		return api.Errorf(api.CodeConflict, "the rehearsal broke off on node %s: %v", r.result.NodeName, err)
 	}
-	return notPassed{errors.New(describeExit("the program", code, joinLines(output.String())))}
+	return withOutput{notPassed{fmt.Errorf("the program exited with code %d", code)}, joinLines(output.String())}
 }
 
-func describeExit(what string, code int, output string) string {
-	text := fmt.Sprintf("%s exited with code %d", what, code)
+func appendOutput(text, output string) string {
 	if output == "" {
 		return text
 	}
@@ -171,7 +170,8 @@ func (r *rehearsal) awaitReplay(ctx context.Context) error {
 }
 
 func (r *rehearsal) timedOut() error {
-	return notPassed{fmt.Errorf("it did not pass within %s: %s", brief.Duration(r.request.Timeout), r.said)}
+	err := fmt.Errorf("it did not pass within %s: %s", brief.Duration(r.request.Timeout), r.said)
+	return withOutput{notPassed{err}, r.output}
 }
 
 // await passes on the node's messages until the instance is ready. It reports false if ctx is done first.
@@ -212,7 +212,8 @@ func (r *rehearsal) repeatCommand(ctx context.Context) error {
 			return nil
 		default:
 			r.result.Output, r.result.OutputCut = output.String(), output.Cut()
-			r.say(describeExit("the command", code, brief.Text(joinLines(output.String()), 200)))
+			r.sayWithOutput(fmt.Sprintf("the command exited with code %d", code),
+				brief.Text(joinLines(output.String()), 200))
 		}
 	}
 	return r.timedOut()

@@ -11,6 +11,7 @@ import (
 	"cube/agent/server/storage/volumes"
 	"cube/agent/server/workloads/previews"
 	"cube/api"
+	"cube/api/wording"
 	"cube/fsm"
 )
 
@@ -133,14 +134,18 @@ func (s *Service) checkCluster(ctx context.Context, a *admission) error {
 	return ingress.CheckWebPorts(ctx, snapshot, a.jobs...)
 }
 
-// checkConsent refuses a public database port or access to the host without the user's consent. A dry run only warns.
+// checkConsent refuses to open a database port, a restricted route or the host without consent. A dry run only warns.
 // The state machine's guard checks the consent to a loss of data.
 func (s *Service) checkConsent(ctx context.Context, a *admission) error {
 	snapshot := s.replica.Snapshot()
 	public := checkPublicDatabases(snapshot, a.jobs, a.acceptPublic)
+	restrictions := checkRestrictions(snapshot, a)
 	host := s.access.CheckHostConsent(ctx, a.jobs, a.acceptHostAccess)
 	if a.purpose == images.ForSubmit || a.purpose == images.BeforeBuild {
-		return cmp.Or(public, host)
+		return cmp.Or(public, restrictions, host)
+	}
+	if restrictions != nil {
+		a.warnings = append(a.warnings, wording.JobWarning(a.jobs[0].Name, restrictions.Error(), ""))
 	}
 	if public != nil {
 		opened := newPublicDatabases(snapshot, a.jobs...)

@@ -16,9 +16,10 @@ import (
 // publicDatabase is a database port that a submission opens.
 type publicDatabase struct {
 	api.DatabasePort
-	job  *api.Job
-	task *api.Task
-	port api.Port
+	job     *api.Job
+	task    *api.Task
+	port    api.Port
+	exposed bool // by an expose block
 }
 
 // newPublicDatabases leaves out what the jobs' current versions open already, so that consent is only needed once.
@@ -32,15 +33,16 @@ func newPublicDatabases(before *fsm.Snapshot, jobs ...*api.Job) (found []publicD
 // openedDatabases returns those that j opens, and current doesn't.
 func openedDatabases(current, j *api.Job) (found []publicDatabase) {
 	for _, t := range j.Tasks {
-		had := cmp.Or(current.Task(t.Name), &api.Task{}).Ports
+		had := cmp.Or(current.Task(t.Name), &api.Task{}).OutsidePorts()
+		has := t.OutsidePorts()
 		for _, d := range t.OpenDatabasePorts() {
 			isNew := func(p api.Port) bool {
 				return d.OpenedBy(p) && !slices.ContainsFunc(had, func(old api.Port) bool {
 					return d.OpenedBy(old) && (old.IsPublic() || old.Address == p.Address)
 				})
 			}
-			if i := slices.IndexFunc(t.Ports, isNew); i >= 0 {
-				found = append(found, publicDatabase{d, j, t, t.Ports[i]})
+			if i := slices.IndexFunc(has, isNew); i >= 0 {
+				found = append(found, publicDatabase{d, j, t, has[i], i >= len(t.Ports)})
 			}
 		}
 	}
@@ -48,8 +50,12 @@ func openedDatabases(current, j *api.Job) (found []publicDatabase) {
 }
 
 func (d publicDatabase) String() string {
+	where := cmp.Or(d.port.Address, "its node")
+	if d.exposed {
+		where = "an edge node"
+	}
 	return fmt.Sprintf("task %q opens %s's port %d to everyone who can reach %s", d.task.Name,
-		cmp.Or(d.Product, "a database"), d.Number, cmp.Or(d.port.Address, "its node"))
+		cmp.Or(d.Product, "a database"), d.Number, where)
 }
 
 // consentHint names all ports, so that the second attempt succeeds.
@@ -59,7 +65,11 @@ func consentHint(all []publicDatabase) string {
 		numbers = append(numbers, strconv.Itoa(d.Number))
 	}
 	slices.Sort(numbers)
-	hint := "Use the address 127.0.0.1 instead, or run with -accept-public " + strings.Join(slices.Compact(numbers), ",")
+	safer := "Use the address 127.0.0.1 instead"
+	if all[0].exposed {
+		safer = "List who may connect in the expose block's 'from'"
+	}
+	hint := safer + ", or run with -accept-public " + strings.Join(slices.Compact(numbers), ",")
 	if slices.ContainsFunc(all, func(d publicDatabase) bool { return d.task.Database == nil }) {
 		hint += ". " + wording.NoDatabaseAdvice
 	}

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 
 	"cube/agent/server/images"
 	"cube/agent/server/storage/volumes"
 	"cube/api"
+	"cube/api/brief"
 	"cube/api/wording"
 	"cube/fsm"
 )
@@ -20,7 +22,6 @@ func warnings(before *fsm.Snapshot, jobs []*api.Job, pins images.TagPins) []api.
 	for _, j := range jobs {
 		current := before.Job(j.Name)
 		found = append(found, slices.Concat(
-			wording.LostRestrictions(current, j),
 			wording.ScaleWarnings(current, j),
 			wording.StartOverWarnings(current, j),
 			wording.LabelWarnings(current, j),
@@ -115,14 +116,29 @@ func isClosedTo(caller api.SlotName, j *api.Job, t *api.Task, number int) bool {
 
 // envFileWarnings says where values came from, if the submitter may expect otherwise.
 func envFileWarnings(current, j *api.Job) (found []api.Problem) {
-	for _, f := range envFiles(j) {
-		switch {
-		case f.Missing && len(f.Keys) > 0:
+	files := envFiles(j)
+	for i, f := range files {
+		if !f.Missing {
+			continue
+		}
+		withheld := f.Optional && path.Base(f.Path) == ".env"
+		if !withheld {
+			if len(f.Keys) > 0 {
+				found = append(found, wording.JobWarning(j.Name,
+					fmt.Sprintf("%s not found, so job %q keeps its current values", f.Path, j.Name), ""))
+			}
+			continue
+		}
+		own := files[i+1] // See jobspec.EnvFileNames.
+		ownIsEmpty := own.Missing && len(own.Keys) == 0
+		if len(f.Keys) > 0 {
 			found = append(found, wording.JobWarning(j.Name,
-				fmt.Sprintf("%s not found, so job %q keeps its current values", f.Path, j.Name), ""))
-		case f.Missing && f.Optional && current == nil:
-			found = append(found, wording.JobWarning(j.Name, fmt.Sprintf("job %q uses the values in .env", j.Name),
-				"To override some, such as its database, put them in "+f.Path+"."))
+				fmt.Sprintf("job %q keeps the values that it once got from %s: %s", j.Name, f.Path, brief.List(f.Keys, 5)),
+				"That file is for the default namespace, so changes in it don't arrive. Set them in "+own.Path+"."))
+		} else if ownIsEmpty || (current == nil && !own.Missing) {
+			found = append(found, wording.JobWarning(j.Name,
+				fmt.Sprintf("job %q gets no values from %s, which is for the default namespace", j.Name, f.Path),
+				"Put all that it needs into "+own.Path+"."))
 		}
 	}
 	return found

@@ -29,6 +29,9 @@ func (l *Loop) pass(now time.Time) (loop.Wakeup, error) {
 			continue
 		}
 		if entry != nil {
+			if snapshot.HoldsAllJobs() { // Otherwise, the runs would pile up, and all start when the hold ends.
+				entry.Missed = true
+			}
 			err := l.Apply(entry)
 			if isRejected(err) {
 				l.Logger.Warn("launch rejected", "job", name, "error", err)

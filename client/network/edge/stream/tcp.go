@@ -15,6 +15,7 @@ import (
 	"cube/api"
 	"cube/client/network/edge/outcome"
 	"cube/client/network/edge/table"
+	"cube/client/network/edge/tcpstate"
 	"cube/internal/lib/budget"
 	"cube/internal/protocol/rpc"
 )
@@ -67,6 +68,7 @@ func (c *connection) openAccount(sender netip.Addr) {
 	c.account.SetKind(budget.Exposed)
 	c.account.AddSockets(1)
 	c.account.Add(connectionBytes)
+	tcpstate.LimitUnsent(c.client) // The budget doesn't see what the kernel queues.
 }
 
 // charge is like budget.Account.Add, for the data that waits for a slow reader.

@@ -66,3 +66,12 @@ func WhenDead(conn *net.TCPConn, after time.Duration, f func()) {
 	}
 	time.AfterFunc(probeInterval, check)
 }
+
+// LimitUnsent keeps the kernel from queueing megabytes for a peer that reads slowly.
+func LimitUnsent(conn *net.TCPConn) {
+	const maxUnsentBytes = 128 << 10 // Data in flight doesn't count, so a fast reader is no slower.
+	raw, _ := conn.SyscallConn()     // only fails for a nil connection
+	_ = raw.Control(func(fd uintptr) {
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsentBytes)
+	})
+}

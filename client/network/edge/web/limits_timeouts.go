@@ -22,7 +22,6 @@ const (
 	maxHeaderFields        = 256
 	maxResponseHeaderBytes = 256 << 10
 	maxBufferedBody        = 64 << 10  // larger request bodies are streamed and can't be replayed
-	maxUnsentBytes         = 128 << 10 // per client connection; data in flight doesn't count
 	maxHops                = 10        // maximum number of entries in the Via header
 	maxStreams             = 250       // per HTTP/2 connection
 	maxFrameBytes          = 16 << 10  // each HTTP/2 connection keeps a buffer of this size

@@ -7,8 +7,6 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"cube/client/network/edge/tcpstate"
 )
 
@@ -80,14 +78,9 @@ func (s *socket) quiet() bool { return s.raw.Control(s.read) == nil && s.empty }
 // limitUnsent makes writes to a client follow its progress. Otherwise, the kernel queues megabytes and blocks the next
 // write until a third of them is gone, which takes a slow reader longer than idleTimeout.
 func limitUnsent(conn net.Conn) {
-	tcp := tcpOf(conn)
-	if tcp == nil {
-		return
+	if tcp := tcpOf(conn); tcp != nil {
+		tcpstate.LimitUnsent(tcp)
 	}
-	raw, _ := tcp.SyscallConn() // only fails for a nil connection
-	_ = raw.Control(func(fd uintptr) {
-		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsentBytes)
-	})
 }
 
 // tcpOf returns the socket of a client's connection, or nil if the network is another one.
