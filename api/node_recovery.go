@@ -38,7 +38,9 @@ type RecoveryStep struct {
 	To, ToName string `json:",omitempty"`
 	// Until is the moment up to which a restore brings back the writes.
 	Until time.Time `json:",omitzero"`
-	// Lost is the time from Until to now. A machine that is down may still have taken writes.
+	// Unchanged, if set, is a later moment at which the volume had no other writes.
+	Unchanged time.Time `json:",omitzero"`
+	// Lost is the time from the later of the two to now. A machine that is down may still have taken writes.
 	Lost     time.Duration `json:",omitempty"`
 	Move     *VolumeMove   `json:",omitempty"` // the restore, if it has already begun
 	Problem  string        `json:",omitempty"` // for RecoverBlocked: why, and what to do

@@ -41,6 +41,8 @@ type SettingsRequest struct {
 type SettingsChange struct {
 	Blocks []*Diff // those that differ; never nil
 	Losses []Loss  `json:",omitempty"` // in a plan: what needs consent
+	// FirstStore means that the cluster gets a store for backups, and has had none.
+	FirstStore bool `json:",omitempty"`
 	// CheckIndex identifies the settings that the new ones were compared with. See SettingsRequest.
 	CheckIndex uint64
 }

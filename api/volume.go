@@ -63,6 +63,8 @@ type VolumeRequest struct {
 	// PerInstance means that the instances need not see each other's files, so the task scales without consent.
 	PerInstance bool                `json:",omitempty"`
 	Backup      *VolumeBackupPolicy `json:",omitempty"`
+	// NoBackup keeps the volume from getting backups. Without it and without Backup, see Job.BacksUpByDefault.
+	NoBackup bool `json:",omitempty"`
 
 	// The servers set these when they replace Source with the name of the volume that it stands for.
 	Kind     VolumeKind `json:",omitempty"`

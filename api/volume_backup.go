@@ -139,6 +139,8 @@ type VolumeBackupStatus struct {
 	WritersStopped bool `json:",omitempty"`
 
 	Log *LogBackupStatus `json:",omitempty"` // nil unless the backups are continuous
+	// NotContinuous says why a PostgreSQL without a backup block gets ordinary backups.
+	NotContinuous string `json:",omitempty"`
 }
 
 // MaxLogLag is how far the stored log of a database may be behind, and still count as current.

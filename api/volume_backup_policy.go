@@ -16,6 +16,8 @@ const (
 	DefaultVolumeBackupKeep  = 28
 	DefaultMaxPause          = 30 * time.Second
 	DefaultRehearse          = 7 * 24 * time.Hour
+	// UnaskedMaxPause takes the place of DefaultMaxPause for a volume without a backup block.
+	UnaskedMaxPause = 2 * time.Second
 )
 
 const (
@@ -81,6 +83,25 @@ func (j *Job) BacksUp(volume string) bool {
 	return slices.ContainsFunc(j.Tasks, func(t *Task) bool { return slices.ContainsFunc(t.Volumes, asks) })
 }
 
+// BacksUpByDefault reports whether a volume gets backups although it has no backup block, once the cluster has a store.
+// A job that runs on every node can't be restored, and a preview's data ends with it.
+func (j *Job) BacksUpByDefault(volume string) bool {
+	if j == nil || j.Parent != "" || j.Type.EveryNode() || j.IsPreview() {
+		return false
+	}
+	written := false
+	for _, r := range j.WrittenVolumes() {
+		if r.Source != volume {
+			continue
+		}
+		if r.Backup != nil || r.Replicated || r.Kind == VolumeBorrowed {
+			return false
+		}
+		written = true
+	}
+	return written && !j.refusesBackupsOf(volume)
+}
+
 func (j *Job) validateVolumeBackups() error {
 	type block struct {
 		task   string
@@ -94,6 +115,9 @@ func (j *Job) validateVolumeBackups() error {
 			}
 			other, seen := bySource[r.Source]
 			err := r.validateBackup(j.Type)
+			if err == nil && j.refusesBackupsOf(r.Source) {
+				err = errorAt("", "volume %s also has backup = false: remove one of them", r.AsDeclared())
+			}
 			if err == nil && seen && !sameJSON(other.policy, r.Backup) {
 				err = errorAt("", "task %q has a different backup block for volume %s: remove one of them", other.task,
 					r.AsDeclared())
@@ -106,6 +130,11 @@ func (j *Job) validateVolumeBackups() error {
 		}
 	}
 	return nil
+}
+
+func (j *Job) refusesBackupsOf(volume string) bool {
+	refuses := func(r VolumeRequest) bool { return r.Source == volume && r.NoBackup }
+	return slices.ContainsFunc(j.Tasks, func(t *Task) bool { return slices.ContainsFunc(t.Volumes, refuses) })
 }
 
 func (r *VolumeRequest) validateBackup(kind JobType) error {
@@ -167,6 +196,7 @@ func onlyMounts(requests []VolumeRequest) []VolumeRequest {
 	requests = slices.Clone(requests)
 	for i := range requests {
 		requests[i].Backup = nil
+		requests[i].NoBackup = false
 		requests[i].Replicated = false
 		requests[i].Bound = false
 	}

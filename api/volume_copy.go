@@ -30,7 +30,8 @@ type CopyRecord struct {
 	// Emptied means that the data was gone when an instance was about to start: the directory was another one, or it
 	// was empty and has backups. No task may use the volume until the data is back, or the volume is released.
 	Emptied bool `json:",omitempty"`
-	// StartedEmpty is when an instance last started although the files were gone. That needs a volume without backups.
+	// StartedEmpty is when an instance last started although the files were gone. That needs a volume without a backup
+	// block, and no database's.
 	StartedEmpty time.Time `json:",omitzero"`
 }
 

@@ -179,7 +179,7 @@ volume "db-data" {
 }`},
 		{meta: m, name: "volume backup", synopsis: "Create, list, read and verify backups of volumes",
 			description: `
-If a volume has a backup block in its task file, Cube regularly backs it up to the cluster's stores. To get its files
+Once the cluster has a store, Cube backs up every volume to it, unless the task file says backup = false. To get its files
 back, use 'cube volume restore'.`,
 			example: "$ cube volume backup list"},
 		{meta: m, name: "access", synopsis: "Manage roles and access",

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -52,5 +53,29 @@ func TestMissingEnvFilesKeepTheirValues(t *testing.T) {
 		if strings.Contains(u.stdout.String(), "hush") {
 			u.t.Errorf("the history shows values:\n%s", u.stdout.String())
 		}
+	})
+}
+
+func TestNamespaceInTheFileGetsNoDotEnv(t *testing.T) {
+	dir := t.TempDir()
+	file := filepath.Join(dir, submit.DefaultFile)
+	err := errors.Join(os.WriteFile(filepath.Join(dir, ".env"), []byte("A=hush"), 0o600),
+		os.WriteFile(file, []byte(`job "staging:shop" {
+			task "web" {
+				image    = "web:1"
+				env_file = ".env"
+			}
+		}`), 0o600))
+	if err != nil {
+		t.Fatal(err)
+	}
+	withCluster(t, 1, func(u user) {
+		u.types(1, "run", "-detach", file)
+		u.complains("job staging:shop would get .env", "add -namespace staging")
+		u.types(cli.ExitChanges, "task", "plan", "-allow-read", filepath.Join(dir, ".env"), file)
+		if err := os.Symlink(".env", filepath.Join(dir, ".env.staging")); err != nil {
+			u.t.Fatal(err)
+		}
+		u.types(0, "run", "-detach", file)
 	})
 }

@@ -198,7 +198,7 @@ func recoveryTexts(step *api.RecoveryStep) (action, lost string) {
 	switch step.Action {
 	case api.RecoverRestore:
 		return "restore to " + step.ToName, fmt.Sprintf("all writes since %s (%s ago)",
-			step.Until.UTC().Format("Jan 2 15:04:05 MST"), cli.Duration(step.Lost))
+			api.Latest(step.Until, step.Unchanged).UTC().Format("Jan 2 15:04:05 MST"), cli.Duration(step.Lost))
 	case api.RecoverSeed:
 		return "start from " + step.Seed, "all that the program has changed"
 	case api.RecoverEmpty:

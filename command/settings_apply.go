@@ -3,6 +3,7 @@ package command
 import (
 	"context"
 	"flag"
+	"fmt"
 
 	"cube/api"
 	"cube/command/cli"
@@ -27,7 +28,8 @@ sets one. No server needs a restart.
 
 The leader first tries each store, webhook, CA, DNS provider and sign-on provider whose access has changed. A new webhook
 gets a test message. If anything fails, nothing changes. Removing a backup, notify, heartbeat, dns or oidc block or
-eab_key needs -accept-loss, and so does lowering keep.
+eab_key needs -accept-loss, and so does lowering keep. With the first store, all volumes get backups, and the command
+saves the cluster's recovery key in ~/.config/cube.
 
 Write a credential as a string, as file("PATH") or as env("NAME"). Cube encrypts it, and never shows it again. To keep
 the stored one, leave out its key. The command names each file and variable that it reads. To check a file from somebody
@@ -69,6 +71,9 @@ func (a *settingsApplication) run(ctx context.Context, s *cli.Session, c api.Clu
 			return err
 		}
 		plan.Losses = nil
+		if plan.FirstStore {
+			a.saveRecoveryKey(ctx, s, c)
+		}
 	}
 	_, err = a.read.Emit(s, plan)
 	return err
@@ -98,4 +103,34 @@ func (a *settingsApplication) apply(ctx context.Context, s *cli.Session, c api.C
 		s.Print("Applied the settings\n")
 	}
 	return err
+}
+
+// saveRecoveryKey only warns if it fails, because the settings have been applied.
+func (a *settingsApplication) saveRecoveryKey(ctx context.Context, s *cli.Session, c api.Cluster) {
+	path, err := fetchRecoveryKey(ctx, s, c)
+	if err != nil {
+		s.PrintWarnings([]api.Problem{{Summary: fmt.Sprintf("Nobody can read the backups without the recovery key, and saving it has failed: %v", err),
+			Hint: "Run 'cube operator recovery-key', and keep the key in a password manager."}})
+		return
+	}
+	to := s.Stdout
+	if a.read.PrintsData() {
+		to = s.Stderr
+	}
+	fmt.Fprintf(to, "Saved the recovery key in %s. Nobody can read the backups without it, so copy it to a password manager\n",
+		cli.Printable(path))
+}
+
+func fetchRecoveryKey(ctx context.Context, s *cli.Session, c api.Cluster) (path string, _ error) {
+	return cli.Retry(ctx, s, cli.ShouldRetryWrite, func() (string, error) {
+		key, err := c.RecoveryKey(ctx)
+		if err != nil {
+			return "", err
+		}
+		status, _, err := c.ClusterStatus(ctx, api.Query{})
+		if err != nil {
+			return "", err
+		}
+		return s.SaveRecoveryKey(status.Cluster, key.Key)
+	})
 }

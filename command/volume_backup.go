@@ -69,7 +69,7 @@ func newVolumeBackupNow(m *cli.Meta) *cli.Command {
 		MayLoseData: true,
 		Synopsis:    "Back up a volume now",
 		Description: `
-Backs up a volume to every store, as its backup block describes, and waits for the result. If several instances have a
+Backs up a volume to every store, as its task file describes, and waits for the result. If several instances have a
 volume with this name, it backs up all of them. It pushes out no backup that has yet to expire. A volume can
 have 100 such unscheduled backups.
 
@@ -198,7 +198,7 @@ func listVolumeBackups(ctx context.Context, s *cli.Session, c api.Cluster, args 
 func printVolumeBackups(s *cli.Session, f cli.Format, list *api.VolumeBackupList) {
 	if len(list.Backups) == 0 {
 		if len(list.Errors) == 0 {
-			s.Print("No backups. Cube backs up the volumes that have a backup block, or backups under x-cube in a Compose file\n")
+			s.Print("No backups. A volume gets its first one once it has files, unless it says backup = false\n")
 		}
 		return
 	}

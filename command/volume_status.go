@@ -134,6 +134,7 @@ func printBackupStatus(s *cli.Session, f cli.Format, store api.VolumeBackupStatu
 		}
 		b.Add("Read Back", "%s", f.Ago(store.ReadBack))
 	}
+	b.AddIf("Not Continuous", cli.Printable(store.NotContinuous))
 	if l := store.Log; l != nil {
 		b.Add("Log", "%s", logPeriod(s, l))
 		if !l.Gap.IsZero() {

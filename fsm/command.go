@@ -117,6 +117,7 @@ var commandTypes = [...]commandType{
 	99: command[Resume]("resume"),
 
 	110: command[AdvanceRollback]("advance-rollback"),
+	111: command[RecordDatabase]("record-database"),
 }
 
 // commandType describes an implementation of Body.

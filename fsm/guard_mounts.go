@@ -27,7 +27,7 @@ func (c *comparison) mounts(old, next *api.Job) {
 			case len(m.seen) > 0:
 				c.paths(b, m)
 				c.sidecarsAndHooks(b, old.ForSlot(b.Label.Slot), m)
-				c.endedLogs(b, m)
+				c.endedBackups(b, m)
 			case !c.before.isSpare(b, m):
 				c.loseBinding(b, api.Loss{Kind: api.LossScaledDown})
 			}
@@ -86,9 +86,6 @@ func (c *comparison) paths(b api.VolumeBinding, m mount) {
 				}
 			}
 		}
-	}
-	if b.Use.BackedUp && !m.backedUp {
-		c.loseBinding(b, api.Loss{Kind: api.LossBackups})
 	}
 }
 

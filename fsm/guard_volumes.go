@@ -158,13 +158,23 @@ func (c *comparison) owners(next *api.Job) {
 	}
 }
 
-// endedLogs finds the continuous backups that have worked, and that a job would turn into ordinary ones.
-func (c *comparison) endedLogs(b api.VolumeBinding, m mount) {
+// endedBackups finds the backups that a job would end, and the continuous ones that have worked and that it would turn
+// into ordinary ones. Those that nobody has asked for only count once there is one.
+func (c *comparison) endedBackups(b api.VolumeBinding, m mount) {
 	row, _ := c.before.BackedUpVolumeAt(b.NodeID, b.Volume)
+	made := func(s backupstate.Store) bool { return s.Every > 0 && !s.LastGood.IsZero() }
+	wasBackedUp := b.Use.BackedUp || (row.Writer.Job == b.Job && slices.ContainsFunc(row.Stores, made))
 	worked := slices.ContainsFunc(row.Stores, func(s backupstate.Store) bool { return s.Log.Slot })
-	wasContinuous := worked && b.Use.Continuous
-	becomesOrdinary := m.backedUp && !m.continuous
-	if wasContinuous && becomesOrdinary {
+	wasContinuous := worked && (b.Use.Continuous || (!b.Use.BackedUp && row.Database.Kind == DatabaseContinuous))
+	staysContinuous := m.continuous || slices.ContainsFunc(m.tasks, func(t *api.Task) bool {
+		return c.before.IsContinuousByDefault(m.job, t.Name, row)
+	})
+	switch {
+	case !m.backedUp && !c.before.BacksUpByDefault(m.job, b.Volume):
+		if wasBackedUp {
+			c.loseBinding(b, api.Loss{Kind: api.LossBackups})
+		}
+	case wasContinuous && !staysContinuous:
 		c.loseBinding(b, api.Loss{Kind: api.LossContinuous})
 	}
 }

@@ -191,7 +191,7 @@ func everyCommand() []*Command {
 		&ReleaseWriteLocks{Node: "n1"}, &ReleaseHostPath{Node: "n1", Path: "/srv"},
 		&ScheduleVolumeBackups{Volume: VolumeRef{Name: "data", ID: "1"}, Every: 1}, &RecordVolumeBackup{To: "/backups"},
 		&RecordVolumeLog{To: "/backups", Log: backupstate.Log{On: true}},
-		&AdvanceRollback{Copy: "1", Stage: RollbackConfirmed},
+		&AdvanceRollback{Copy: "1", Stage: RollbackConfirmed}, &RecordDatabase{Lineage: "1"},
 		&RecordSignOfLife{Term: 2}, &RestoreVolume{From: "n1", To: "n2"},
 		&RecordRehearsal{Lineages: map[string]string{"data": "1"}},
 		&AdvanceVolumeMove{ID: "1", Stage: api.MoveCopying, Copied: 1, Total: 2},

@@ -19,5 +19,7 @@ var migrations = stored.Format{
 		stored.Added[BackedUpVolume]("Rollback"),
 		stored.Added[api.Node]("OutdatedVolumes"),
 		stored.Added[hold]("Running"),
+		stored.Added[api.VolumeRequest]("NoBackup"),
+		stored.Added[BackedUpVolume]("Database"),
 	},
 }

@@ -64,5 +64,8 @@ func (s *Snapshot) RehearsalInterval(v BackedUpVolume) time.Duration {
 			return r.Backup.Rehearse
 		}
 	}
+	if s.IsContinuousByDefault(j, w.Task, v) {
+		return api.DefaultRehearse
+	}
 	return 0
 }

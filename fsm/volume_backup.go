@@ -48,8 +48,9 @@ type BackedUpVolume struct {
 	// Writer is kept for the last backup, which may come after the job was purged.
 	Writer VolumeWriter `json:",omitzero"`
 
-	Rehearsals api.Rehearsals `json:",omitzero"`
-	Rollback   RollbackStage  `json:",omitempty"`
+	Rehearsals api.Rehearsals  `json:",omitzero"`
+	Rollback   RollbackStage   `json:",omitempty"`
+	Database   DatabaseFinding `json:",omitzero"`
 }
 
 // VolumeWriter is the slot that asks for a volume's backups.
@@ -300,6 +301,9 @@ func (t *tables) VolumeBackups(nodeID, volume string) (out []api.VolumeBackupSta
 		status := store.Status()
 		if !v.Undecided().RolledBack() {
 			status.Newer = time.Time{}
+		}
+		if v.Writer.Job != "" && t.BacksUpByDefault(t.currentJob(v.Writer.Job).ForSlot(v.Writer.Slot), volume) {
+			status.NotContinuous = v.Database.Reason
 		}
 		status.WritersStopped = v.Rollback == RollbackConfirmed
 		out = append(out, status)

@@ -110,7 +110,7 @@ func (s *state) notePurge(j *api.Job) {
 }
 
 // withBackupsOf returns the tasks of j, with the backup blocks that only the other version has for the same volumes.
-// The other version's block also wins if it is continuous, and that of j is not.
+// The other version's block also wins if it is continuous, and that of j is not. So does the default over NoBackup.
 func withBackupsOf(j, other *api.Job) []*api.Task {
 	missing := map[string]*api.VolumeBackupPolicy{}
 	for _, r := range other.WrittenVolumes() {
@@ -130,9 +130,15 @@ func withBackupsOf(j, other *api.Job) []*api.Task {
 	tasks := slices.Clone(j.Tasks)
 	for i, t := range j.Tasks {
 		for k, r := range t.Volumes {
-			if policy := missing[r.Source]; policy != nil && !r.Reads() {
+			policy := missing[r.Source]
+			getsBlock := policy != nil && !r.Reads()
+			refusesAlone := r.NoBackup && (policy != nil || other.BacksUpByDefault(r.Source))
+			if getsBlock || refusesAlone {
 				tasks[i] = new(*tasks[i])
 				tasks[i].Volumes = slices.Clone(tasks[i].Volumes)
+				tasks[i].Volumes[k].NoBackup = false
+			}
+			if getsBlock {
 				tasks[i].Volumes[k].Backup = policy
 			}
 		}

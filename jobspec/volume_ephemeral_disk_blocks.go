@@ -42,6 +42,9 @@ func (p *parser) readVolumes(b *body, t *api.Task) {
 			}
 			v.Access = api.AccessMultiReader
 		}
+		backup := true
+		r.boolean("backup", &backup)
+		v.NoBackup = !backup
 		r.singleBlock("backup", func(r *body) { v.Backup = p.readBackup(r) })
 		t.Volumes = append(t.Volumes, v)
 	})

@@ -94,6 +94,15 @@ func NoStoreProblem(b *api.VolumeBinding) api.Problem {
 		Hint:   "Add a backup block to the cluster's settings with 'cube settings apply'."}
 }
 
+// NoStoreWarning says that a run creates volumes which get no backups.
+func NoStoreWarning(job string, volumes []string) api.Problem {
+	what := "Volume " + volumes[0] + " gets"
+	if len(volumes) > 1 {
+		what = "Volumes " + brief.List(volumes, 5) + " get"
+	}
+	return JobWarning(job, what+" no backups, because the cluster has no store: see 'cube docs volume-backups'", "")
+}
+
 // StartedOverAdvice names the ways out of api.BackupStartedOver.
 func StartedOverAdvice(d *api.VolumeData) string {
 	return fmt.Sprintf("If its image or PGDATA has changed, change that back. If its files are gone, run 'cube volume restore %[1]s latest'. To keep the new database and let the old one's backups expire, run 'cube volume backup now -accept-loss %[2]s %[1]s'.", d.Arguments(), d.Volume)
@@ -200,10 +209,15 @@ func EmptiedProblem(d *api.VolumeData, empty bool) api.Problem {
 
 // StartedEmptyProblem describes a volume that has api.CopyRecord.StartedEmpty.
 func StartedEmptyProblem(d *api.VolumeData, at time.Time) api.Problem {
+	backups, hint := "It has no backups.", ""
+	if api.LastGoodBackup(d.Backups) != nil {
+		backups = "It has backups."
+		hint = fmt.Sprintf("To get the files back, choose one from 'cube volume backup list %s'. ", d.Arguments())
+	}
 	return api.Problem{Kind: api.KindStartedEmpty, NodeID: d.NodeID,
 		Object: api.ProblemVolume, Name: d.Volume, Severity: api.SeverityWarning, Summary: "Volume started empty",
-		Reason: fmt.Sprintf("Volume %s on %s had files, but was empty when its program started at %s. It has no backups.", d.Volume, d.NodeName, formatMoment(at)),
-		Hint:   "If the program empties it by itself, keep a file such as .keep in it. This notice ends after a day."}
+		Reason: fmt.Sprintf("Volume %s on %s had files, but was empty when its program started at %s. %s", d.Volume, d.NodeName, formatMoment(at), backups),
+		Hint:   hint + "If the program empties it by itself, keep a file such as .keep in it. This notice ends after a day."}
 }
 
 // SpareCopyProblem describes a copy of a volume whose instances have gone on without it.

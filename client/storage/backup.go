@@ -37,7 +37,7 @@ func (s *Service) BackUpVolume(ctx context.Context, o rpc.BackupOrder, repositor
 		return nil, api.Errorf(api.CodeNotFound,
 			"volume %.80s is not available on node %s: see 'cube node status %[2]s'", o.Volume, s.cfg.NodeName)
 	}
-	if err := s.cfg.Volumes.BeginBackup(*v); err != nil {
+	if err := s.cfg.Volumes.BeginBackup(*v, o.MayEmpty); err != nil {
 		return nil, err
 	}
 	count := s.cfg.Volumes.CountBackup(v.Name, o.MinCount)

@@ -176,6 +176,9 @@ func (s *Service) CreateVolumes(j *api.Job, t *api.Task, a *instance.State) erro
 				}
 				advice = fmt.Sprintf("run 'cube volume %s %s latest'. To start empty, %s", restore, v.Source, advice)
 			}
+			if j.BacksUpByDefault(v.Source) {
+				advice = fmt.Sprintf("see 'cube volume backup list %s'. To start empty, %s", v.Source, advice)
+			}
 			if j.Type.EveryNode() {
 				advice = "run 'cube volume create"
 			}

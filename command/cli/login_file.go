@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -30,12 +31,14 @@ type SavedLogin struct {
 // loginFormat has the changes to SavedLogin. Each entry has its own number.
 var loginFormat stored.Format
 
-// loginFile returns the path of the login file, or "" if the user has no home directory.
-func (m *Meta) loginFile() string {
+func (m *Meta) loginFile() string { return m.userFile("logins.json") }
+
+// userFile returns the path of one of the user's own files, or "" if the user has no home directory.
+func (m *Meta) userFile(name string) string {
 	places := []struct{ variable, subdirectory string }{{"XDG_CONFIG_HOME", ""}, {"APPDATA", ""}, {"HOME", ".config"}}
 	for _, place := range places {
 		if base := m.Getenv(place.variable); filepath.IsAbs(base) {
-			return filepath.Join(base, place.subdirectory, "cube", "logins.json")
+			return filepath.Join(base, place.subdirectory, "cube", name)
 		}
 	}
 	return ""
@@ -102,6 +105,19 @@ func (m *Meta) SaveLogins(logins []SavedLogin) error {
 		return fmt.Errorf("failed to write %s: %w", path, PlainPathError(err))
 	}
 	return nil
+}
+
+// SaveRecoveryKey stores a cluster's key beside the logins, where no project can take it along. It returns the path.
+func (m *Meta) SaveRecoveryKey(cluster, key string) (path string, _ error) {
+	path = m.userFile(fmt.Sprintf("recovery-%.8s.key", url.PathEscape(cluster)))
+	if path == "" {
+		return "", errors.New("neither HOME nor XDG_CONFIG_HOME is set")
+	}
+	err := os.MkdirAll(filepath.Dir(path), 0o700)
+	if err == nil {
+		_, err = SaveFile(path, strings.NewReader(key+"\n"))
+	}
+	return path, err
 }
 
 // updatePin saves a cluster's new pin, so that the cluster's previous root CA is no longer trusted. Errors are ignored,

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -63,7 +64,32 @@ func (v *Inputs) complete(s *cli.Session, sub *api.Submission, name string) (err
 			return cli.Failed(err, "reading %q", name)
 		}
 	}
+	if err := v.checkDotEnv(*sub); err != nil {
+		return cli.Failed(err, "reading %q", name)
+	}
 	return checkFileNamespaces(s, *sub)
+}
+
+// checkDotEnv refuses a file that was read for the default namespace, if it gives .env to a job in another one.
+func (v *Inputs) checkDotEnv(sub api.Submission) error {
+	if cmp.Or(sub.Namespace, api.DefaultNamespace) != api.DefaultNamespace {
+		return nil
+	}
+	for name, text := range sub.Files {
+		if path.Base(name) != dotEnv {
+			continue
+		}
+		file, err := jobspec.ParseSubmission(sub) // The servers report an error.
+		for i := 0; err == nil && i < len(file.Jobs); i++ {
+			namespace, files := file.Jobs[i].Namespace(), v.Files
+			files.ownEnvFile = jobspec.OwnEnvFile(namespace)
+			if own, _ := files.reader(sub.FileName)(name); own != text && namespace != api.DefaultNamespace {
+				return fmt.Errorf("job %s would get %s, which is for the default namespace: put its values into %s, and add -namespace %s",
+					file.Jobs[i].Name, cli.Printable(name), files.ownEnvFile, namespace)
+			}
+		}
+	}
+	return nil
 }
 
 func (v *Inputs) taskFileSubmission(s *cli.Session, file Source) (api.Submission, error) {

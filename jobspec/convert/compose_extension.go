@@ -121,18 +121,19 @@ func (s *service) readPaths(value any, key string) (clean []string) {
 }
 
 func (s *service) readBackups(value any, key string) {
-	const form = "must map paths in the container to settings, as in {/data: {every: 1h}}"
+	const form = "must map paths in the container to settings or to false, as in {/data: {every: 1h}}"
 	paths, isMap := value.(map[string]any)
 	if !isMap {
 		s.refuse(key, form)
 	}
-	s.backups = map[string]map[string]any{}
+	s.backups = map[string]any{}
 	for _, target := range sortedKeys(paths) {
-		settings, isMap := paths[target].(map[string]any)
-		if !isMap && paths[target] != nil {
+		_, isMap := paths[target].(map[string]any)
+		_, isBool := paths[target].(bool)
+		if !isMap && !isBool && paths[target] != nil {
 			s.refuse(key, form)
 		}
-		s.backups[path.Clean(target)] = settings
+		s.backups[path.Clean(target)] = paths[target]
 	}
 }
 

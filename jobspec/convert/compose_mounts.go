@@ -283,9 +283,14 @@ func (s *service) addVolume(m serviceMount, source string) *node {
 	if m.ReadOnly {
 		b.attr("read_only", "true", 0)
 	}
-	if settings, found := s.backups[m.Target]; found {
-		s.copySettings(b.block("backup", "", 0).named(s.key+"."+extensionKey+".backups"), settings)
-		delete(s.backups, m.Target)
+	key := s.key + "." + extensionKey + ".backups"
+	given, found := s.backups[m.Target]
+	delete(s.backups, m.Target)
+	if wanted, isBool := given.(bool); isBool {
+		b.attr("backup", fmt.Sprint(wanted), 0).named(key)
+	} else if found {
+		settings, _ := given.(map[string]any)
+		s.copySettings(b.block("backup", "", 0).named(key), settings)
 	}
 	return b
 }

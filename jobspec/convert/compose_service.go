@@ -23,10 +23,10 @@ type service struct {
 	key         string // such as services.web
 	task        *node
 	ports       []*portRange
-	hostPaths   []serviceMount            // including those from volumes_from
-	backups     map[string]map[string]any // by the path in the container
-	allow       []string                  // the other jobs that may call it
-	multiWriter []string                  // the targets that replicas may share
+	hostPaths   []serviceMount // including those from volumes_from
+	backups     map[string]any // settings or a bool, by the path in the container
+	allow       []string       // the other jobs that may call it
+	multiWriter []string       // the targets that replicas may share
 }
 
 func (s *service) write() {

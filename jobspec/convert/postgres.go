@@ -183,7 +183,5 @@ func (c *conversion) writePostgres(job, app *node, use *postgresUse) {
 	db.block("port", "sql", 1).attr("to", "5432", 1)
 	db.block("resources", "", 1).attr("memory", "512", 1)
 	volume := db.block("volume", app.freeLabel("volume", "data"), 1)
-	// The servers refuse a backup block until the cluster has a store.
-	volume.note(`This data has no backups. Once the cluster has a backup store, add backup { continuous = "postgres" }.`)
 	volume.attr("destination", `"/var/lib/postgresql"`, 1)
 }

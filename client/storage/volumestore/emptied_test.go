@@ -49,7 +49,7 @@ func TestEmptiedVolumeWithoutBackupsStarts(t *testing.T) {
 func TestBorrowerDoesNotStartOnAnEmptiedVolumeWithBackups(t *testing.T) {
 	s := newRestoreScene(t)
 	s.wipe()
-	noError(t, s.BeginBackup(s.static[0]))
+	noError(t, s.BeginBackup(s.static[0], false))
 	wantError(t, s.AdmitStart("data", false), "is now empty")
 }
 
@@ -74,7 +74,7 @@ func TestSwappedDirectoryDoesNotStart(t *testing.T) {
 		s.Store = New(s.dir, s.static, s.guard)
 		_, err := s.Refresh()
 		wantError(t, s.AdmitStart(name, false), "not the directory")
-		wantError(t, s.BeginBackup(api.NodeVolume{Name: name, Path: s.data}), "not the directory")
+		wantError(t, s.BeginBackup(api.NodeVolume{Name: name, Path: s.data}, false), "not the directory")
 		noError(t, err, os.RemoveAll(s.data), os.Rename(s.data+".old", s.data), s.AdmitStart(name, false))
 
 		s.swap(s.data)

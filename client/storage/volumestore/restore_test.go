@@ -159,8 +159,8 @@ func TestReplacementSurvivesACrashAtEveryStep(t *testing.T) {
 
 func TestUnmountedDisk(t *testing.T) {
 	s := newRestoreScene(t)
-	noError(t, s.BeginBackup(s.static[0]), s.BeginBackup(s.static[0]))
+	noError(t, s.BeginBackup(s.static[0], false), s.BeginBackup(s.static[0], false))
 	noError(t, os.WriteFile(s.path(mountPrefix+"data"), []byte(resolve(s.data)), 0o600))
-	wantError(t, s.BeginBackup(s.static[0]), "not mounted")
+	wantError(t, s.BeginBackup(s.static[0], false), "not mounted")
 	wantError(t, s.restore(nil), "not mounted")
 }

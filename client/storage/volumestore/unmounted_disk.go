@@ -11,14 +11,14 @@ import (
 
 const mountPrefix = ".mount-"
 
-// BeginBackup notes that a volume has backups. It returns an error if the disk that held the volume at the previous
-// call is no longer mounted, or if its directory was swapped. Backups of the wrong directory would push out the good
-// ones.
-func (s *Store) BeginBackup(v api.NodeVolume) error {
+// BeginBackup notes that a volume has backups, unless rpc.BackupOrder.MayEmpty is set. It returns an error if the disk
+// that held the volume at the previous call is no longer mounted, or if its directory was swapped. Backups of the wrong
+// directory would push out the good ones.
+func (s *Store) BeginBackup(v api.NodeVolume, mayEmpty bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if r := s.record(v.Name); r.Filled && !r.BackedUp {
-		r.BackedUp = true
+	if r := s.record(v.Name); r.Filled && r.BackedUp == mayEmpty {
+		r.BackedUp = !mayEmpty
 		s.saveObserved(v.Name, r)
 	}
 	if err := checkAndRecordMount(resolve(v.Path), s.path(mountPrefix+v.Name)); err != nil {

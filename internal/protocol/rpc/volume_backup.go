@@ -17,7 +17,9 @@ type BackupOrder struct {
 	// Together names the volumes that are copied in one pause, including this one. Each gets its own order.
 	Together JointBackup `json:",omitzero"`
 	MinCount uint64      // what api.CopyRecord.Backups is at least before this backup is counted
-	Exclude  []string    // see restic.Pass
+	// MayEmpty lets the program start even if the volume is empty later. It may be a queue that nobody wants backed up.
+	MayEmpty bool     `json:",omitempty"`
+	Exclude  []string // see restic.Pass
 	// Allocation is the instance that runs Policy.Command.
 	Allocation api.ID
 	// These are the Snapshot, Flushed and Finished of the repository's latest good backup. Without them, the node

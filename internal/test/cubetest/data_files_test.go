@@ -1,6 +1,7 @@
 package cubetest
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -60,10 +61,10 @@ func (a *app) render(f taskFile) string {
 	backup := when(f.backup, "backup {\n"+when(f.continuous, "every = \"1m\"\ncontinuous = \"postgres\"\n")+"}")
 	blocks := []string{
 		when(f.destination != "", fmt.Sprintf("volume %q {\nsource = %q\ndestination = %q\n%s\n}", f.label, f.source,
-			f.destination, backup)),
+			f.destination, cmp.Or(backup, noBackup))),
 		when(f.destination != "/data", `ephemeral_disk { destination = "/data" }`),
 		when(f.inner == "volume", fmt.Sprintf("volume \"uploads\" {\ndestination = %q\n%s\n}", innerPath,
-			when(a.paired && f.destination != "", backup))),
+			cmp.Or(when(a.paired && f.destination != "", backup), noBackup))),
 		when(a.migrates, a.releaseBlock(f)),
 		when(f.inner == "scratch", fmt.Sprintf(`ephemeral_disk { destination = %q }`, innerPath)),
 		when(f.inner == "host", fmt.Sprintf(`config { host_paths = ["/srv/%s:%s"] }`, a.name, innerPath)),
@@ -98,9 +99,10 @@ func (a *app) renderCompose(f taskFile) string {
 	volumes := when(f.destination != "", f.source+":"+f.destination+",") +
 		when(f.inner == "volume", "uploads:"+innerPath) + when(f.inner == "host", "/srv/"+a.name+":"+innerPath)
 	scratch := when(f.destination != "/data", "/data,") + when(f.inner == "scratch", innerPath)
-	backups := when(f.backup && f.destination != "",
-		f.destination+": {every: 1m"+when(f.continuous, ", continuous: postgres")+"},") +
-		when(f.backup && f.destination != "" && a.paired && f.inner == "volume", innerPath+": {every: 1m}")
+	policy := cmp.Or(when(f.backup, "{every: 1m"+when(f.continuous, ", continuous: postgres")+"}"), "false")
+	innerPolicy := cmp.Or(when(f.backup && f.destination != "" && a.paired, "{every: 1m}"), "false")
+	backups := when(f.destination != "", f.destination+": "+policy+",") +
+		when(f.inner == "volume", innerPath+": "+innerPolicy)
 	return fmt.Sprintf(`name: %s
 services:
   %s:

@@ -188,6 +188,8 @@ func answerTo(query string, rows []string) string {
 		return fmt.Sprintf("%d %s f", endOf(rows), rows[len(rows)-1])
 	case strings.Contains(query, "server_version_num"):
 		return "f t f t f f f f"
+	case strings.Contains(query, "boot_val"): // It has no replication settings of its own.
+		return "f"
 	case strings.Contains(query, "data_directory"):
 		return fmt.Sprintf("/data %d t f", segmentSize)
 	}

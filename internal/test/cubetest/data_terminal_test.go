@@ -172,6 +172,9 @@ func (o *operator) getenv(name string) string {
 	if name == "CUBE_NAMESPACE" && o.namespace != api.DefaultNamespace && !o.pasting {
 		return o.namespace
 	}
+	if name == "XDG_CONFIG_HOME" {
+		return filepath.Join(o.dir, ".config")
+	}
 	return ""
 }
 

@@ -1,6 +1,7 @@
 package cubetest
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -45,7 +46,10 @@ func (o *operator) runOn(m *Agent, namespace, source string) {
 	o.pause(90)
 }
 
-// writingTask returns a task whose program writes to a volume of the task's name.
+const noBackup = "backup = false"
+
+// writingTask returns a task whose program writes to a volume of the task's name. That has no backups if inVolume is
+// empty.
 func writingTask(name, inVolume, rest string) string {
 	return fmt.Sprintf(`task %[1]q {
 		driver = "fake"
@@ -56,7 +60,7 @@ func writingTask(name, inVolume, rest string) string {
 		}
 		%[3]s
 	}
-	`, name, inVolume, rest)
+	`, name, cmp.Or(inVolume, noBackup), rest)
 }
 
 const backedUp = `backup { every = "1m" }`

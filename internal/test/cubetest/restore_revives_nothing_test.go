@@ -58,5 +58,16 @@ func TestRevocationTriggersABackup(t *testing.T) {
 			}
 			before = after
 		}
+
+		o.must("token create late -role ci")
+		o.must("operator backup now")
+		before = backups()
+		o.must("token revoke late")
+		leader := o.Leader()
+		leader.check(leader.Stop())
+		leader.Start()
+		if slices.Equal(backups(), before) {
+			o.t.Error("the next leader doesn't make the backup")
+		}
 	})
 }

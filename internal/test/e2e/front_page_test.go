@@ -66,10 +66,10 @@ func (r *recording) goToProduction(section string) {
 			commands = append(commands, strings.TrimSpace(command))
 		}
 	}
-	if len(commands) != 5 {
-		r.t.Fatalf("the recording is made for five commands, but the README has %q", commands)
+	if len(commands) != 4 {
+		r.t.Fatalf("the recording is made for four commands, but the README has %q", commands)
 	}
-	install, settings, key, secret, run := commands[0], commands[1], commands[2], commands[3], commands[4]
+	install, settings, secret, run := commands[0], commands[1], commands[2], commands[3]
 
 	r.scene("1/5  Set up three machines, with backups and alarms")
 	r.enter(install)
@@ -81,7 +81,6 @@ func (r *recording) goToProduction(section string) {
 	r.pause(1500 * time.Millisecond)
 
 	r.scene("2/5  Deploy a shop with its database")
-	r.skip("saving the recovery key", func() { r.run(key) })
 	r.enter(secret)
 	r.enter(run)
 	r.pause(2 * time.Second)

@@ -16,6 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"cube/agent/server/storage/backup/s3test"
 	"cube/internal/test/waittest"
 )
@@ -322,19 +324,17 @@ func (f *backupFleet) pausesFail() {
 	})
 }
 
-// killInPause prolongs the pause with a huge file, which appears when restic takes the lock for its last pass.
+// killInPause prolongs the pause with a lease on a new file, which blocks whoever opens that.
 func (f *backupFleet) killInPause(node *process) {
-	huge := filepath.Join(node.volume("lite"), "huge")
-	defer os.Remove(huge)
-	var passes atomic.Int32
-	defer f.intercept(func(_ http.ResponseWriter, r *http.Request) bool {
-		if r.Method == http.MethodPut && strings.Contains(r.URL.Path, "/locks/") && passes.Add(1) == 3 {
-			if err := errors.Join(os.WriteFile(huge, nil, 0o600), os.Truncate(huge, 1<<40)); err != nil {
-				f.t.Error(err)
-			}
-		}
-		return false
-	})()
+	leased, err := os.Create(filepath.Join(node.volume("lite"), "leased"))
+	f.must(err)
+	defer os.Remove(leased.Name())
+	defer leased.Close()
+	f.backUp("lite") // The next backup only copies the changes, and opens no file before its pause.
+	_, err = leased.WriteString("new")
+	f.must(err)
+	_, err = unix.FcntlInt(leased.Fd(), unix.F_SETLEASE, unix.F_WRLCK)
+	f.must(err)
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)

@@ -22,8 +22,7 @@ func TestWholeAppLosesEachMachine(t *testing.T) {
 	a.onlyServers = true
 	a.visitor.Timeout = 5 * time.Second
 	a.shell(fmt.Sprintf(`echo 'backup { to = %q }' >/run/cluster.hcl; cube settings apply /run/cluster.hcl
-		sed -e 's|access .*"multi-writer"|&\nbackup {}|' \
-			-e 's|{ \(destination = "/var/lib/postgresql"\) }|{\n\1\nbackup {\ncontinuous = "postgres"\nrehearse = "1m"\n}\n}|' \
+		sed 's|{ \(destination = "/var/lib/postgresql"\) }|{\n\1\nbackup {\ncontinuous = "postgres"\nrehearse = "1m"\n}\n}|' \
 			later/cube.hcl >cube.hcl
 		cube run`, t.TempDir()))
 	a.upload()

@@ -131,7 +131,7 @@ func boundInstanceWarning(fix string) issue {
 func checkDataLoss(f *Facts, found *findings) {
 	for _, d := range f.Data {
 		i := warning("Volume has no good backup", "If the node's disk fails, the data is lost.",
-			"Add backup {} to the volume block in the task file, or backups under x-cube in a Compose file, and run the job again.")
+			"Give the cluster a store, and remove any backup = false from the volume. See 'cube docs volume-backups'.")
 		_, current := api.RestorePoint(d.Backups)
 		switch {
 		case d.Job == "", d.Unused && api.LastGoodBackup(d.Backups) != nil:
@@ -161,7 +161,7 @@ func checkNodeLoss(f *Facts, found *findings) {
 				if n.Lacks.Name != "" {
 					volume = "volume " + n.Lacks.Name
 				}
-				bound := boundInstanceWarning("Add backup {} to the volume block (in a Compose file, backups under x-cube), or have the program replicate its data.")
+				bound := boundInstanceWarning("Back up the volume (see 'cube docs volume-backups'), or have the program replicate its data.")
 				found.add(bound, n.Name, "%s keeps its data in %s", n.Instance, volume)
 			}
 			continue

@@ -75,6 +75,7 @@ func (s *Service) prepare(ctx context.Context, next api.Settings) (*change, erro
 		return nil, err
 	}
 	c.Blocks = api.DiffSettings(c.old, c.next)
+	c.FirstStore = len(c.old.Backups) == 0 && len(c.next.Backups) > 0
 	c.CheckIndex = snapshot.TableIndex(fsm.WatchKey{Table: fsm.TableSettings})
 	c.command = &fsm.SetSettings{Settings: *keyring.SealSettings(key, c.next), IfIndex: c.CheckIndex}
 	return c, nil

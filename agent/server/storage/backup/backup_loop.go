@@ -157,7 +157,7 @@ func (l *Loop) backUp(ctx context.Context, why reason) (*api.Backup, error) {
 	folder := newLayerFolder(store, s.cluster, key)
 	layers := layersToBackUp(state)
 	if why == resumed {
-		if last := lastVerified(limited, store, existing, s, key); !last.IsZero() {
+		if last := l.resume(limited, existing, s, key); !last.IsZero() {
 			if started.Sub(last) < l.target.Every {
 				return nil, l.complete(ctx, folder, layers, last, last)
 			}
@@ -185,18 +185,23 @@ func (l *Loop) backUp(ctx context.Context, why reason) (*api.Backup, error) {
 	return &b, deleteUnusedLayers(ctx, folder, s.cluster, ids)
 }
 
-// lastVerified returns when the newest backup of the series was verified. It returns the zero time if this can't be
-// determined, because an extra backup is harmless.
-func lastVerified(ctx context.Context, store Store, existing []entry, s series, key *seal.Key) time.Time {
+// resume returns when the newest backup of the series was verified, and notes what that has: the previous leader may
+// have owed an interim backup. It returns the zero time if it can't tell, because an extra backup is harmless.
+func (l *Loop) resume(ctx context.Context, existing []entry, s series, key *seal.Key) time.Time {
 	i := slices.IndexFunc(existing, func(e entry) bool { return e.series == s && e.authentic && !e.foreign })
 	if i < 0 {
 		return time.Time{}
 	}
-	b, err := readManifest(ctx, store, existing[i].name, key)
-	if err != nil || b.Verified.After(time.Now().Add(retryDelay)) { // The previous leader's clock may be far ahead.
+	m, err := readManifest(ctx, l.target.Store, existing[i].name, key)
+	if err != nil || m.Verified.After(time.Now().Add(retryDelay)) { // The previous leader's clock may be far ahead.
 		return time.Time{}
 	}
-	return b.Verified
+	saved, err := readState(ctx, l.target.Store, m.Backup, key)
+	if err != nil {
+		return time.Time{}
+	}
+	l.noteSaved(saved)
+	return m.Verified
 }
 
 // complete adds the layers to a backup of the state, and schedules the next attempt. Only a backup with all of its

@@ -24,7 +24,8 @@ type dataNeed struct {
 func dataNeedsOf(state *fsm.Snapshot) dataNeeds {
 	needs := dataNeeds{}
 	for _, b := range state.AllVolumeBindings() {
-		if !b.Use.BackedUp || b.Use.Unused {
+		backedUp := b.Use.BackedUp || state.BacksUpByDefault(state.Job(b.Job).ForSlot(b.Slot), b.Volume)
+		if !backedUp || b.Use.Unused {
 			continue
 		}
 		needs[dataNeed{volumeID: b.VolumeID, nodeID: b.NodeID}] = true

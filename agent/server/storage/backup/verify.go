@@ -46,18 +46,26 @@ func write(ctx context.Context, store Store, name string, s *fsm.Snapshot, layer
 }
 
 func verify(ctx context.Context, store Store, b, want api.Backup, key *seal.Key) error {
-	content, err := readSnapshot(ctx, store, b, key)
+	state, err := readState(ctx, store, b, key)
 	if err != nil {
 		return fmt.Errorf("cannot verify the backup: %w", err)
 	}
-	m := fsm.New()
-	if err := m.Restore(bytes.NewReader(content)); err != nil {
-		return fmt.Errorf("cannot verify the backup: %w", err)
-	}
-	if got := summarize(m.Snapshot()); !reflect.DeepEqual(got, want) {
+	if got := summarize(state); !reflect.DeepEqual(got, want) {
 		return fmt.Errorf("cannot verify the backup: the restored state is %+v instead of %+v", got, want)
 	}
 	return nil
+}
+
+func readState(ctx context.Context, store Store, b api.Backup, key *seal.Key) (*fsm.Snapshot, error) {
+	content, err := readSnapshot(ctx, store, b, key)
+	if err != nil {
+		return nil, err
+	}
+	m := fsm.New()
+	if err := m.Restore(bytes.NewReader(content)); err != nil {
+		return nil, err
+	}
+	return m.Snapshot(), nil
 }
 
 // summarize returns the fields of a backup that describe the state.

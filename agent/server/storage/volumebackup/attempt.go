@@ -164,7 +164,8 @@ func (r *run) copy(ctx context.Context, m *manifest, from *source, call nodeCall
 	progress func(api.VolumeBackupProgress)) ([]byte, error) {
 	repo, earlier := m.repository, where(r.backups, m.repository.holds)
 	order := rpc.BackupOrder{Volume: from.Volume, Copy: from.Copy, Password: repo.password(), Policy: from.policy,
-		Allocation: from.row.ID, Together: r.joint, MinCount: r.minCount()}
+		Allocation: from.row.ID, Together: r.joint, MinCount: r.minCount(),
+		MayEmpty: from.unasked && !from.job.IsDatabase(from.task.Name)}
 	if len(earlier) == 0 {
 		if err := repo.run(ctx, backup.FullAccess, restic.Repository.Init); err != nil {
 			return nil, err

@@ -24,6 +24,14 @@ func (s *Service) BackUpVolume(ctx context.Context, name string, of api.VolumeBa
 	if err != nil {
 		return nil, err
 	}
+	for _, from := range selected {
+		if !w.Consent.CoversVolume(from.Volume) {
+			continue
+		}
+		if err := api.PermissionsFrom(ctx).Require(api.CapExec, from.job.Namespace()); err != nil {
+			return nil, err // A pipeline can't accept a loss.
+		}
+	}
 	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
@@ -63,7 +71,7 @@ func (s *Service) selectSources(p *api.Permissions, name, instance string) (sele
 		}
 	}
 	if len(selected) == 0 {
-		return nil, api.Errorf(api.CodeNotFound, "no instance%.80s has a volume %.80q with a backup block: add 'backup {}' to the task's volume block, or backups under x-cube in a Compose file, and run the job", strings.TrimRight(" "+instance, " "), name)
+		return nil, api.Errorf(api.CodeNotFound, "no instance%.80s has a volume %.80q that gets backups. It needs files, and must not have backup = false: see 'cube volume list'", strings.TrimRight(" "+instance, " "), name)
 	}
 	selected, err := resolve(name, selected)
 	if err != nil {
@@ -84,11 +92,6 @@ func (s *Service) selectSources(p *api.Permissions, name, instance string) (sele
 func (s *Service) backUpNow(ctx context.Context, from *source, to store, consent api.Consent,
 	progress func(api.VolumeBackupProgress)) (m *manifest, _ error) {
 	p := api.PermissionsFrom(ctx)
-	if consent.CoversVolume(from.Volume) {
-		if err := p.Require(api.CapExec, from.job.Namespace()); err != nil { // A pipeline can't accept a loss.
-			return nil, err
-		}
-	}
 	report := func(step api.VolumeBackupProgress) {
 		step.Instance, step.To = from.instance(), to.nameFor(p)
 		if progress != nil {

@@ -57,7 +57,7 @@ func TestThinningKeepsEachFullHourOfADayAndAWeekOfQuarterDays(t *testing.T) {
 				Spacing: 6 * time.Hour, Keep: 28}
 			all = append([]*manifest{m}, all...)
 			kept = append([]*manifest{m}, kept...)
-			thin(kept)
+			thin(kept, now)
 			kept = retained(kept, 1, now)
 		}
 		asOf := func(backups []*manifest, at time.Time) *manifest {

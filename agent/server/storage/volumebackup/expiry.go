@@ -40,17 +40,17 @@ const (
 // as it was at a full hour, or at one of the last Keep multiples of its Spacing. These times are the same for all
 // volumes, so the backups of an instance go by whole moments. And data that was there for days stays, however quickly
 // it came. The backups must be sorted newest first.
-func thin(backups []*manifest) {
+func thin(backups []*manifest, now time.Time) {
 	replaced := map[string]time.Time{} // by repository
 	for _, m := range backups {
-		until, ok := replaced[m.repository.name]
+		until := cmp.Or(replaced[m.repository.name], now)
 		replaced[m.repository.name] = m.Time
 		if m.Spacing == 0 {
 			continue
 		}
 		tiers := []api.VolumeBackupPolicy{{Every: time.Hour, Keep: hoursKept}, {Every: m.Spacing, Keep: m.Keep}}
 		for _, keep := range tiers {
-			if last := until.Add(-1).Truncate(keep.Every); ok && !last.Before(m.Time) {
+			if last := until.Add(-1).Truncate(keep.Every); !last.Before(m.Time) {
 				m.Expires = api.Latest(m.Expires, last.Add(lifetime(keep)))
 			}
 		}
@@ -153,7 +153,7 @@ func (r *run) deleteExpired(ctx context.Context, repo repository) error {
 	if len(backups) == 0 || backups[0].Damaged {
 		return nil
 	}
-	thin(backups)
+	thin(backups, r.now())
 	return r.readers.unlessRead(repo.name, func() error {
 		staying := retained(backups, max(backups[0].Keep, 1), r.now())
 		if err := repo.retain(ctx, backups, staying); err != nil {

@@ -119,7 +119,7 @@ func TestLogHealth(t *testing.T) {
 	expect("before the next backup", 85, false, "has a gap")
 	row.Bases.Archive = "b"
 	expect("after it", 90, true, "")
-	f.last.err = walarchive.RefusedError("no superuser")
+	f.last.err = walarchive.RefusedError{Cause: "no superuser"}
 	expect("after a refusal", 96, false, "no superuser")
 	row.System, f.log.System = 1, 2
 	expect("with a new database", 97, false, "started over")

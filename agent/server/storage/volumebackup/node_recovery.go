@@ -168,7 +168,9 @@ func (r *nodeRecovery) stepFor(ctx context.Context, b api.VolumeBinding) api.Rec
 		return step
 	}
 	wanted := slices.ContainsFunc(r.state.VolumeBindingsOn(b.NodeID, b.Volume),
-		func(b api.VolumeBinding) bool { return b.Use.BackedUp })
+		func(b api.VolumeBinding) bool {
+			return b.Use.BackedUp || r.state.BacksUpByDefault(r.state.Job(b.Job).ForSlot(b.Slot), b.Volume)
+		})
 	var usable []*manifest
 	var err error
 	if wanted || len(d.Backups) > 0 {

@@ -160,13 +160,12 @@ func (r *nodeRecovery) setBackup(step *api.RecoveryStep, m *manifest) {
 		step.To, step.ToName = step.Move.To, step.Move.ToName
 		step.Until = step.Move.Backup.Time
 	}
-	safe := step.Until
 	row, _ := r.state.BackedUpVolumeAt(r.plan.NodeID, step.Volume)
 	for _, s := range row.Stores {
 		if s.LastID == m.ID && step.Until.Equal(m.Time) {
-			safe = api.Latest(safe, s.Watch.Unchanged)
+			step.Unchanged = api.Latest(step.Unchanged, s.Watch.Unchanged)
 		}
 	}
-	step.Lost = max(0, r.replica.Time().Sub(safe))
+	step.Lost = max(0, r.replica.Time().Sub(api.Latest(step.Until, step.Unchanged)))
 	step.Warnings = append(step.Warnings, view.OlderDataWarnings(r.state, m.namespace(), m.Volume, step.Until)...)
 }

@@ -103,6 +103,11 @@ func (s *Service) newRun(v fsm.BackedUpVolume, to store) *run {
 // runDue does the work that is due. It doesn't return the error of a failed backup, because the row records that
 // failure and schedules the retry.
 func (s *Service) runDue(ctx context.Context, v fsm.BackedUpVolume, from *source, to string) error {
+	row, _ := v.Store(to)
+	return s.asFirstBackup(ctx, from, row, func() error { return s.runDueNow(ctx, v, from, to) })
+}
+
+func (s *Service) runDueNow(ctx context.Context, v fsm.BackedUpVolume, from *source, to string) error {
 	ctx, store, end, err := s.beginIn(ctx, to)
 	if err != nil {
 		return err

@@ -17,7 +17,7 @@ const (
 	passInterval = 2 * time.Second
 	// firstRetry doubles with each failure, up to the backup's interval. Each attempt may pause a database.
 	firstRetry = time.Minute
-	// quietRetry is the delay in backupstate.StateRetrying.
+	// quietRetry is added to the delay with each failure in backupstate.StateRetrying.
 	quietRetry = 15 * time.Second
 	// patience is how long a backup that is due waits for a node or an instance that is restarting.
 	patience = 5 * time.Minute
@@ -34,7 +34,7 @@ func nextBackup(from *source, s backupstate.Store) time.Time {
 	case backupstate.StateFinal:
 		return s.Stopped
 	case backupstate.StateRetrying:
-		return s.FailedAt.Add(quietRetry)
+		return s.FailedAt.Add(quietRetry * time.Duration(s.Failures))
 	case backupstate.StateFailing:
 		return s.FailedAt.Add(backoff.Delay(firstRetry, s.Every, s.Retries()))
 	case backupstate.StateDamaged:

@@ -52,9 +52,10 @@ type Service struct {
 	backups    *backup.Service
 	logger     hclog.Logger
 
-	volumes  share.Pool // one backup or check at a time for each lineage
-	readers  readers
-	suspects chan *manifest // backups that a reader has found damaged
+	volumes      share.Pool // one backup or check at a time for each lineage
+	firstBackups share.Pool // see asFirstBackup
+	readers      readers
+	suspects     chan *manifest // backups that a reader has found damaged
 	// These are shared among namespaces. They are separate so that a restore never waits for anything else.
 	transfers, restores, downloads share.ByRoot
 	listings                       share.Pool // by caller
@@ -79,6 +80,7 @@ func (s *Service) Lead(l *replica.Leadership) {
 	l.Go(schedule.Run)
 	l.Go(s.verifySuspects)
 	l.Go(s.watchPresence)
+	l.Go(s.findDatabases)
 	l.Go(s.stopOutdatedWriters)
 	l.Go(s.rehearseWhenDue)
 }
@@ -139,7 +141,7 @@ func orLeaderChange(ctx context.Context, stores []store, err error) error {
 }
 
 func (s *Service) noStore() error {
-	return api.Errorf(api.CodeInvalid, "the cluster has no store for backups: add a backup block to its settings with 'cube settings apply', and one to each volume. See 'cube docs volume-backups'")
+	return api.Errorf(api.CodeInvalid, "the cluster has no store for backups: add a backup block to its settings with 'cube settings apply'. See 'cube docs volume-backups'")
 }
 
 // withPoolUnit runs work once the holder has a unit of the pool.

@@ -14,15 +14,16 @@ import (
 // source is a volume that a task wants to have backed up.
 type source struct {
 	fsm.VolumeHome
-	job    *api.Job
-	task   *api.Task
-	slot   uint32
-	label  api.VolumeLabel
-	policy api.VolumeBackupPolicy
-	row    model.AllocationRow // the slot's running instance; zero if it has none
-	host   bool                // the volume comes from the node's configuration, or fsm.VolumeWriter.Host is set
-	active bool                // the job may still change the data
-	lent   bool                // the job has stopped, but another one may change the data; implies active
+	job     *api.Job
+	task    *api.Task
+	slot    uint32
+	label   api.VolumeLabel
+	policy  api.VolumeBackupPolicy
+	row     model.AllocationRow // the slot's running instance; zero if it has none
+	host    bool                // the volume comes from the node's configuration, or fsm.VolumeWriter.Host is set
+	active  bool                // the job may still change the data
+	unasked bool                // it has no backup block; see fsm.Snapshot.BacksUpByDefault
+	lent    bool                // the job has stopped, but another one may change the data; implies active
 	// together has the volumes that are copied in one pause, including this one, in the order of their names. It is nil
 	// if there are no others. Only findSources sets it.
 	together []*source
@@ -43,7 +44,7 @@ func (v *source) rank() (n int) {
 	return n
 }
 
-// sources is a set of volumes with a backup block.
+// sources is a set of volumes that get backups.
 type sources map[fsm.VolumeKey]*source
 
 func findSources(s *fsm.Snapshot) sources {
@@ -58,12 +59,11 @@ func findSources(s *fsm.Snapshot) sources {
 	return found
 }
 
-// asksForBackups reports whether any job has a backup block, even if its volume doesn't exist yet.
+// asksForBackups reports whether any job has a volume that should get backups, even if that doesn't exist yet.
 func asksForBackups(s *fsm.Snapshot) bool {
-	hasBlock := func(r api.VolumeRequest) bool { return r.Backup != nil }
 	for j := range s.Jobs() {
-		for _, t := range j.Tasks {
-			if j.Parent == "" && slices.ContainsFunc(t.Volumes, hasBlock) {
+		for _, r := range j.WrittenVolumes() {
+			if j.Parent == "" && (r.Backup != nil || s.BacksUpByDefault(j, r.Source)) {
 				return true
 			}
 		}
@@ -83,7 +83,7 @@ func (found sources) addOrphan(s *fsm.Snapshot, v fsm.BackedUpVolume) {
 	if found[v.VolumeKey] != nil || !scheduled {
 		return
 	}
-	if usesWithoutBackup(s.Job(w.Job).ForSlot(w.Slot), v.Volume) {
+	if usesWithoutBackup(s, s.Job(w.Job).ForSlot(w.Slot), v.Volume) {
 		return
 	}
 	orphan := &source{VolumeHome: v.VolumeHome, job: &api.Job{Name: w.Job}, task: &api.Task{Name: w.Task},
@@ -104,9 +104,9 @@ func (v *source) noteBorrowers(s *fsm.Snapshot) {
 	v.active = v.active || v.lent
 }
 
-// usesWithoutBackup reports whether a job still has a volume, but no backup block for it.
-func usesWithoutBackup(j *api.Job, volume string) bool {
-	return j != nil && j.Uses(volume) && !j.BacksUp(volume)
+// usesWithoutBackup reports whether a job still has a volume, but wants no backups of it.
+func usesWithoutBackup(s *fsm.Snapshot, j *api.Job, volume string) bool {
+	return j != nil && j.Uses(volume) && !j.BacksUp(volume) && !s.BacksUpByDefault(j, volume)
 }
 
 // atRest is the policy for a program that has stopped. It can't run a command, but its files are consistent. The pause
@@ -149,6 +149,8 @@ func (found sources) addJob(s *fsm.Snapshot, j *api.Job) {
 		for i, r := range t.Volumes {
 			if r.Backup != nil {
 				found.addSlots(s, source{job: j, task: t, policy: *r.Backup}, i)
+			} else if !r.Reads() && s.BacksUpByDefault(j, r.Source) {
+				found.addSlots(s, source{job: j, task: t, policy: unaskedPolicy(), unasked: true}, i)
 			}
 		}
 	}
@@ -200,6 +202,13 @@ func (found sources) add(s *fsm.Snapshot, v source, volume string) {
 	if n := s.Node(v.NodeID); n != nil && n.Volume(volume) != nil {
 		v.host = n.Volume(volume).IsConfigured()
 	}
+	if v.unasked && !v.hasHadData(s) {
+		return
+	}
+	row, _ := s.BackedUpVolume(v.Ref)
+	if v.unasked && s.IsContinuousByDefault(v.job.ForSlot(v.slot), v.task.Name, row) {
+		v.policy.Continuous = "postgres"
+	}
 	v.label = s.VolumeAt(v.NodeID, volume).VolumeLabel
 	if !v.active && v.isDump() {
 		v.policy = atRest(v.policy.Every, v.policy.Keep)
@@ -213,6 +222,9 @@ func (found sources) add(s *fsm.Snapshot, v source, volume string) {
 
 // outranks reports whether v takes precedence over o as a volume's source. Within a task, the lower slot wins a tie.
 func (v *source) outranks(o *source) bool {
+	if v.unasked != o.unasked {
+		return o.unasked
+	}
 	if v.rank() != o.rank() {
 		return v.rank() > o.rank()
 	}
@@ -250,6 +262,9 @@ func (v *source) ready(s *fsm.Snapshot) bool {
 		return false
 	}
 	if !v.isDump() && v.empty(s) {
+		return false
+	}
+	if row, _ := s.BackedUpVolume(v.Ref); v.mayBePostgres() && row.Database.Kind == "" {
 		return false
 	}
 	if v.lent || v.job.Type.Completes() {

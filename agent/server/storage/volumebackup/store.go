@@ -83,7 +83,7 @@ func (s store) list(ctx context.Context, folder string, selects func(namespace, 
 	slices.SortStableFunc(out.backups, func(a, b *manifest) int {
 		return cmp.Or(cmp.Compare(b.Sequence, a.Sequence), b.Time.Compare(a.Time))
 	})
-	thin(out.backups)
+	thin(out.backups, time.Now())
 	return out, nil
 }
 

@@ -1,11 +1,13 @@
 package volumebackup
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/api/wording"
 	"cube/fsm"
 	"cube/internal/lib/restic"
 	"cube/scheduler"
@@ -29,6 +31,25 @@ func (s *Service) CheckVolumeBackups(state *fsm.Snapshot, jobs []*api.Job) error
 		}
 	}
 	return nil
+}
+
+// NoStoreWarnings names the volumes that a run creates, and that would get backups if the cluster had a store.
+func NoStoreWarnings(state *fsm.Snapshot, jobs []*api.Job) []api.Problem {
+	var job string
+	var volumes []string
+	for _, j := range jobs {
+		for _, r := range j.WrittenVolumes() {
+			isNew := r.Kind == api.VolumeOwn && state.OwnVolume(r.Source).ID == "" && !state.Job(j.Name).Uses(r.Source)
+			if isNew && j.BacksUpByDefault(r.Source) && !slices.Contains(volumes, r.AsDeclared()) {
+				job = cmp.Or(job, j.Name)
+				volumes = append(volumes, r.AsDeclared())
+			}
+		}
+	}
+	if len(volumes) == 0 || len(state.Settings().Backups) > 0 {
+		return nil
+	}
+	return []api.Problem{wording.NoStoreWarning(job, volumes)}
 }
 
 func backsUp(j *api.Job, volume string) bool {

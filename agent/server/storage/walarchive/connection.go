@@ -30,12 +30,10 @@ const maxAnswer = 1 << 20
 // Instance is rpc.Worker.Exec for the allocation that runs a database.
 type Instance func(context.Context, api.ExecRequest) (io.ReadWriteCloser, error)
 
-// RefusedError is a reason that waiting won't change. It says what to do.
-type RefusedError string
+// RefusedError is a reason that waiting won't change.
+type RefusedError struct{ Cause, Advice string }
 
-func (e RefusedError) Error() string { return string(e) }
-
-func refused(format string, args ...any) error { return RefusedError(fmt.Sprintf(format, args...)) }
+func (e RefusedError) Error() string { return e.Cause + ": " + e.Advice }
 
 // IsRefusal reports whether err wraps a RefusedError.
 func IsRefusal(err error) bool {
@@ -44,10 +42,10 @@ func IsRefusal(err error) bool {
 }
 
 // These refusals need special care.
-const (
-	ErrNotPostgreSQL = RefusedError("no PostgreSQL answers in the instance: if its port is not 5432, set PGPORT, or else remove continuous from the backup block")
+var (
+	ErrNotPostgreSQL = RefusedError{"no PostgreSQL answers in the instance", "if its port is not 5432, set PGPORT, or else remove continuous from the backup block"}
 	// The replay of CREATE TABLESPACE needs a directory that an earlier backup lacks.
-	errTablespace = RefusedError("continuous backups don't support tablespaces: drop them or remove continuous, and make a new backup")
+	errTablespace = RefusedError{"continuous backups don't support tablespaces", "drop them or remove continuous, and make a new backup"}
 )
 
 // ErrStarting means that PostgreSQL runs, but doesn't accept connections yet.
@@ -202,7 +200,7 @@ func (g *greetingFilter) Write(p []byte) (int, error) {
 	if !g.over.Load() {
 		g.seen = append(g.seen, p...)
 		if costlyHash.Match(g.seen) {
-			return 0, refused("the database's password takes too long to hash: set scram_iterations below 100000")
+			return 0, RefusedError{"the database's password takes too long to hash", "set scram_iterations below 100000"}
 		}
 	}
 	return g.to.Write(p)
@@ -224,7 +222,7 @@ func connectError(d description, err, forward error) error {
 	case code == codeCannotConnectNow:
 		return ErrStarting
 	case strings.HasPrefix(code, classInvalidAuthorization), code == codeInsufficientPrivilege:
-		return refused("%v: POSTGRES_USER must be a superuser, whom pg_hba.conf allows to connect and to replicate from 127.0.0.1", plain(err))
+		return RefusedError{plain(err).Error(), "POSTGRES_USER must be a superuser, whom pg_hba.conf allows to connect and to replicate from 127.0.0.1"}
 	case code != "":
 		return plain(err)
 	case !d.installed && (forward == nil || api.CodeOf(forward) == api.CodeConflict):

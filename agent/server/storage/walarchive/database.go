@@ -70,6 +70,18 @@ func (d *Database) Prepare(ctx context.Context) error {
 		return err
 	}
 	defer sql.close() // An open session would hold up DROP DATABASE and a smart shutdown.
+	unlimited, err := d.check(ctx, sql)
+	if err == nil {
+		return d.reserve(ctx, sql, unlimited)
+	}
+	if unlimited && IsRefusal(err) { // A slot that nobody reads would fill the disk.
+		_ = sql.query(ctx, dropSlots) // The next call tries again.
+	}
+	return err
+}
+
+// check also opens the connection for the log, and reports whether slots can keep any amount of it.
+func (d *Database) check(ctx context.Context, sql *connection) (unlimited bool, _ error) {
 	unlimited, err := checkSettings(ctx, sql)
 	if err == nil {
 		err = d.locateFiles(ctx, sql)
@@ -80,11 +92,33 @@ func (d *Database) Prepare(ctx context.Context) error {
 			_, err = d.Flushed(ctx)
 		}
 	}
-	if err == nil {
-		return d.reserve(ctx, sql, unlimited)
+	return unlimited, err
+}
+
+// CheckUnasked returns nil if a database can have continuous backups that its user hasn't asked for. It changes
+// nothing. locate is as in Config.
+func CheckUnasked(ctx context.Context, i Instance, locate func(string) string) (err error) {
+	d := &Database{config: Config{Instance: i, Locate: locate}}
+	defer d.Close()
+	d.about, err = i.describe(ctx)
+	if err != nil {
+		return err
 	}
-	if unlimited && IsRefusal(err) { // A slot that nobody reads would fill the disk.
-		_ = sql.query(ctx, dropSlots) // The next call tries again.
+	sql, err := i.connectSQL(ctx, d.about, forSQL)
+	if err != nil {
+		return err
+	}
+	defer sql.close()
+	if _, err := d.check(ctx, sql); err != nil {
+		return err
+	}
+	var own bool
+	err = sql.query(ctx, `SELECT EXISTS (SELECT FROM pg_settings WHERE source NOT IN ('default', 'override') AND name IN
+			('wal_level', 'max_wal_senders', 'max_replication_slots', 'synchronous_standby_names', 'wal_keep_size',
+			'archive_mode', 'primary_conninfo') AND setting <> boot_val)
+		OR EXISTS (SELECT FROM pg_replication_slots WHERE strpos(slot_name, '`+pgwal.SlotPrefix+`') <> 1)`, &own)
+	if err == nil && own {
+		return RefusedError{"the database has replication settings of its own", `set continuous = "postgres" if they allow it`}
 	}
 	return err
 }
@@ -125,17 +159,17 @@ func checkSettings(ctx context.Context, sql *connection) (unlimited bool, _ erro
 	}
 	switch {
 	case old:
-		err = refused("continuous backups need PostgreSQL 13 or later: upgrade it, or remove continuous")
+		err = RefusedError{"continuous backups need PostgreSQL 13 or later", "upgrade it, or remove continuous"}
 	case !superuser:
-		err = refused("the database's user is not a superuser: set POSTGRES_USER to one that is")
+		err = RefusedError{"the database's user is not a superuser", "set POSTGRES_USER to one that is"}
 	case standby:
-		err = refused("the database is a standby: back up its primary instead")
+		err = RefusedError{"the database is a standby", "back up its primary instead"}
 	case !replicates:
-		err = refused("the database refuses replication: remove its settings for wal_level, max_wal_senders and max_replication_slots")
+		err = RefusedError{"the database refuses replication", "remove its settings for wal_level, max_wal_senders and max_replication_slots"}
 	case waits:
-		err = refused("the database would take Cube for a synchronous standby: replace * in synchronous_standby_names with your standbys' names")
+		err = RefusedError{"the database would take Cube for a synchronous standby", "replace * in synchronous_standby_names with your standbys' names"}
 	case unlimited && (chosen || otherSlots):
-		err = refused("the log could fill the disk while the store is down: set max_slot_wal_keep_size, which limits all replication slots, for example to 4GB")
+		err = RefusedError{"the log could fill the disk while the store is down", "set max_slot_wal_keep_size, which limits all replication slots, for example to 4GB"}
 	}
 	return unlimited, err
 }
@@ -153,13 +187,13 @@ func (d *Database) locateFiles(ctx context.Context, sql *connection) error {
 	case err != nil:
 		return err
 	case !usual || !validSegmentSize || len(directory) > 1024:
-		return refused("this build of PostgreSQL has an unusual log format: use an official 64-bit image")
+		return RefusedError{"this build of PostgreSQL has an unusual log format", "use an official 64-bit image"}
 	case d.about.linkedLog:
-		return refused("pg_wal is a symbolic link: move the log into the data directory")
+		return RefusedError{"pg_wal is a symbolic link", "move the log into the data directory"}
 	case tablespaces:
 		return errTablespace
 	case d.config.Locate(directory) == "":
-		return refused("the volume doesn't hold all of %.200q: keep the whole database in the volume with the backup block", directory)
+		return RefusedError{fmt.Sprintf("the volume doesn't hold all of %.200q", directory), "keep the whole database in the volume with the backup block"}
 	}
 	d.Directory = d.config.Locate(directory)
 	d.SegmentSize = pgwal.LSN(size)

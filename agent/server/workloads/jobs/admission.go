@@ -8,6 +8,7 @@ import (
 
 	"cube/agent/server/images"
 	"cube/agent/server/network/ingress"
+	"cube/agent/server/storage/volumebackup"
 	"cube/agent/server/storage/volumes"
 	"cube/agent/server/workloads/previews"
 	"cube/api"
@@ -125,6 +126,7 @@ func (s *Service) checkCluster(ctx context.Context, a *admission) error {
 	if err := s.backups.CheckVolumeBackups(snapshot, a.jobs); err != nil {
 		return err
 	}
+	a.warnings = append(a.warnings, volumebackup.NoStoreWarnings(snapshot, a.jobs)...)
 	if err := s.ingress.CheckCertificates(a.jobs); err != nil {
 		return err
 	}

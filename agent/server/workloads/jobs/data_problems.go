@@ -22,7 +22,7 @@ func (s *Service) volumeProblems(ctx context.Context, snapshot *fsm.Snapshot, j 
 		if j.Needs(b) {
 			written = append(written, b.Volume)
 		}
-		if j.ForSlot(b.Slot).BacksUp(b.Volume) {
+		if slot := j.ForSlot(b.Slot); slot.BacksUp(b.Volume) || snapshot.BacksUpByDefault(slot, b.Volume) {
 			bindings = append(bindings, b)
 		}
 	}
