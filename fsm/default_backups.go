@@ -1,8 +1,11 @@
 package fsm
 
 import (
+	"slices"
+
 	"cube/api"
 	"cube/api/brief"
+	"cube/fsm/backupstate"
 )
 
 // A volume without a backup block gets backups too. The leader derives that from the jobs and the settings, so no job
@@ -44,7 +47,18 @@ func (c *RecordDatabase) apply(s *state, _ string) Result {
 	return s.done()
 }
 
-// IsContinuousByDefault reports whether the leader has given a task's volume continuous backups.
+// LogWorks reports whether a store gets the log of the volume's database.
+func (v BackedUpVolume) LogWorks() bool {
+	works := func(s backupstate.Store) bool { return s.Log.On && s.Log.Slot && s.Log.Error == "" }
+	return slices.ContainsFunc(v.Stores, works)
+}
+
+func (v BackedUpVolume) mayBeContinuous() bool {
+	return v.Database.Kind == DatabaseContinuous || v.LogWorks()
+}
+
+// IsContinuousByDefault reports whether the leader has given a task's volume continuous backups, or whether it keeps
+// those that its backup block has begun.
 func (t *tables) IsContinuousByDefault(j *api.Job, task string, v BackedUpVolume) bool {
-	return v.Database.Kind == DatabaseContinuous && t.BacksUpByDefault(j, v.Volume) && j.IsDatabase(task)
+	return v.mayBeContinuous() && t.BacksUpByDefault(j, v.Volume) && j.IsDatabase(task)
 }

@@ -165,7 +165,7 @@ func (c *comparison) endedBackups(b api.VolumeBinding, m mount) {
 	made := func(s backupstate.Store) bool { return s.Every > 0 && !s.LastGood.IsZero() }
 	wasBackedUp := b.Use.BackedUp || (row.Writer.Job == b.Job && slices.ContainsFunc(row.Stores, made))
 	worked := slices.ContainsFunc(row.Stores, func(s backupstate.Store) bool { return s.Log.Slot })
-	wasContinuous := worked && (b.Use.Continuous || (!b.Use.BackedUp && row.Database.Kind == DatabaseContinuous))
+	wasContinuous := worked && (b.Use.Continuous || (!b.Use.BackedUp && row.mayBeContinuous()))
 	staysContinuous := m.continuous || slices.ContainsFunc(m.tasks, func(t *api.Task) bool {
 		return c.before.IsContinuousByDefault(m.job, t.Name, row)
 	})

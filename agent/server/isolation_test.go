@@ -79,14 +79,14 @@ func TestStaticPortsOfTenants(t *testing.T) {
 		}
 		eve.Expect(403, "privileged port 22", "POST /v1/jobs", static(22))
 		eve.Expect(403, "privileged port 5556", "POST /v1/jobs", static(5556))
-		root.Expect(200, "", "POST /v1/jobs", expose(6379))
-		eve.Expect(409, "another namespace", "POST /v1/jobs", static(6379))
-		eve.Expect(200, "", "POST /v1/jobs", static(5432))
-		root.Expect(409, "blog:a", "POST /v1/jobs", expose(5432))
+		root.Expect(200, "", "POST /v1/jobs", expose(7001))
+		eve.Expect(409, "another namespace", "POST /v1/jobs", static(7001))
+		eve.Expect(200, "", "POST /v1/jobs", static(7002))
+		root.Expect(409, "blog:a", "POST /v1/jobs", expose(7002))
 
-		w.Until("placed", func(s *fsm.Snapshot) bool { return s.PortHeld(0, 5432) })
+		w.Until("placed", func(s *fsm.Snapshot) bool { return s.PortHeld(0, 7002) })
 		eve.Expect(200, "", "POST /v1/jobs", static(5433))
-		root.Expect(409, "blog:a", "POST /v1/jobs", expose(5432)) // the old instance hasn't stopped
+		root.Expect(409, "blog:a", "POST /v1/jobs", expose(7002)) // the old instance hasn't stopped
 	})
 }
 

@@ -221,7 +221,7 @@ func (o *operator) wipeVolume(a *app) {
 		m.check(p.dir.RemoveAll(entry.Name()))
 	}
 	for _, t := range o.find(func(t dataset) bool { return t.place == p.place }) {
-		o.update(t.datasetKey, func(t *dataset) { t.wiped, t.backedUp = true, a.backup && a.settled })
+		o.update(t.datasetKey, func(t *dataset) { t.wiped, t.backedUp = true, a.backup && a.settled && !a.unasked })
 	}
 	m.Engine.Kill(p.handle.Key.Allocation, driver.Exit{Code: 1})
 	o.programs.mu.Unlock()

@@ -18,12 +18,13 @@ type variety struct {
 	nested   bool // they also write to innerPath
 	onHost   bool // they begin with a host path there, and without a volume
 	paired   bool // they begin with a second volume there, which has backups if the first one does
+	unasked  bool // their backups have no block
 	migrates bool // each edit runs a release step
 }
 
 func varietyFor(seed uint64) variety {
-	return []variety{{}, {postgres: true}, {compose: true, nested: true}, {nested: true}, {array: true}, {},
-		{compose: true, postgres: true}, {nested: true, onHost: true},
+	return []variety{{}, {postgres: true}, {compose: true, nested: true}, {nested: true}, {array: true},
+		{unasked: true}, {compose: true, postgres: true}, {nested: true, onHost: true},
 		{nested: true, paired: true, migrates: true}, {compose: true, nested: true, paired: true},
 		{postgres: true, migrates: true}}[seed%11]
 }
@@ -59,6 +60,9 @@ func when(condition bool, text string) string {
 
 func (a *app) render(f taskFile) string {
 	backup := when(f.backup, "backup {\n"+when(f.continuous, "every = \"1m\"\ncontinuous = \"postgres\"\n")+"}")
+	if a.unasked && f.backup {
+		backup = "backup = true"
+	}
 	blocks := []string{
 		when(f.destination != "", fmt.Sprintf("volume %q {\nsource = %q\ndestination = %q\n%s\n}", f.label, f.source,
 			f.destination, cmp.Or(backup, noBackup))),
@@ -138,8 +142,8 @@ func (a *app) read(j *api.Job) {
 		default:
 			a.label, a.volume, a.destination = v.Name, v.Source, v.Destination
 			a.source = v.AsDeclared()
-			a.backup = v.Backup != nil
-			a.continuous = a.backup && v.Backup.Continuous != ""
+			a.backup = !v.NoBackup
+			a.continuous = v.Backup != nil && v.Backup.Continuous != ""
 		}
 	}
 }

@@ -29,8 +29,8 @@ func TestEveryVolumeIsBackedUpUnlessItSaysNo(t *testing.T) {
 		m := o.machineOf("db")
 		o.runOn(m, "default", unaskedTask("plain", `volume "untouched" { destination = "/untouched" }`)+
 			writingTask("refuses", "", "")+writingTask("copied", "replicated = true", ""))
-		for volume, want := range map[string]bool{"plain_plain": true, "untouched_plain": false, "refuses_refuses": false,
-			"copied_copied": false} {
+		for _, volume := range []string{"plain_plain", "untouched_plain", "refuses_refuses", "copied_copied"} {
+			want := volume == "plain_plain"
 			if o.hasBackups(volume) != want {
 				t.Errorf("volume %s has backups: %t, want %t", volume, !want, want)
 			}
@@ -98,19 +98,39 @@ func TestEmptiedVolumeWithUnaskedBackups(t *testing.T) {
 	})
 }
 
+const (
+	continuousBlock = "backup {\nevery = \"1m\"\ncontinuous = \"postgres\"\n}"
+	fakeDriver      = `driver = "fake"`
+	fakeDatabase    = fakeDriver + "\ndatabase = true"
+)
+
+func TestPostgresKeepsItsLogWithoutItsBlock(t *testing.T) {
+	withOperator(t, 1, func(o *operator) {
+		o.consents = false
+		o.expect(0, o.rewritten(o.apps[0], continuousBlock, "", fakeDriver, fakeDatabase))
+		o.pause(120)
+		o.expect(0, "volume list", "continuous")
+		if status := o.cube("volume status db-data_db").out; strings.Contains(status, "Gap") {
+			t.Errorf("the log has a gap:\n%s", status)
+		}
+	}, variety{postgres: true}.apply)
+}
+
 func TestPostgresGetsContinuousBackupsUnasked(t *testing.T) {
 	withOperator(t, 1, func(o *operator) {
 		db := o.apps[0]
-		const block = "backup {\nevery = \"1m\"\ncontinuous = \"postgres\"\n}"
-		asDatabase := []string{block, "", `driver = "fake"`, "driver = \"fake\"\ndatabase = true"}
+		withBlock := func(block string) string {
+			return o.rewritten(db, continuousBlock, block, "backup {\n}", block, fakeDriver, fakeDatabase)
+		}
 		o.consents = true
-		o.must(o.rewritten(db, asDatabase...))
+		o.must(withBlock("backup {}"))
+		o.pause(60)
+		o.must(withBlock(""))
 		o.pause(120)
 		o.expect(0, "volume list", "continuous")
 
 		o.consents = false
-		asDatabase[1] = "backup {}"
-		o.refuses(o.rewritten(db, asDatabase...), "no longer be continuous")
+		o.refuses(withBlock("backup {}"), "no longer be continuous")
 		o.pause(600)
 		if status := o.cube("cluster status").out; !strings.Contains(status, "loses up to 10s") ||
 			strings.Contains(status, "Not rehearsed") {
@@ -136,9 +156,9 @@ func TestFirstStoreStartsTheBackupsAndSavesTheKey(t *testing.T) {
 			return o.expect(0, "settings apply "+settings)
 		}
 		o.must("stop db")
-		apply("")
+		apply("scheduling {}")
 		file := unaskedTask("a", "") + unaskedTask("b", "") + writingTask("c", "", "")
-		first := o.expect(0, o.runText(file), "Volumes a and b get no backups, because the cluster has no store")
+		first := o.expect(0, o.runText(file), "Volumes a, b get no backups, because the cluster has no store")
 		again := o.expect(0, o.runText(strings.ReplaceAll(file, "APP", `EDIT = "1", APP`)))
 		if strings.Count(first.err, "no store") != 1 || strings.Contains(again.err, "no store") {
 			t.Errorf("the runs say:\n%s\nand:\n%s", first.err, again.err)

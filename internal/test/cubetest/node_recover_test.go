@@ -105,6 +105,7 @@ func TestRecoverNode(t *testing.T) {
 				volume "conf" {
 					destination = "/app.conf"
 					seed        = "./app.conf"
+					backup      = false
 				}
 				volume "unused" { destination = "/unused" }
 				constraint {

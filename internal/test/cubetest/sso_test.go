@@ -217,7 +217,7 @@ func TestSSORefusesIDTokens(t *testing.T) {
 
 func TestSSOLimitsStrangers(t *testing.T) {
 	withIssuer(t, func(t *testing.T, i *issuer) {
-		i.grant("github:repository_id=42", api.RoleCI)
+		i.grant("github:repository_id=42,ref=*", api.RoleCI)
 		forged := i.sign()
 		i.rotate()
 		pipeline := i.as(i.issued(i.exchange(i.sign()))) // A token is no way around the limit.

@@ -136,7 +136,7 @@ func TestRestoredVolumeSoonSharesAMomentAgain(t *testing.T) {
 			env    = { APP = "pair", PATHS = "/a /b" }
 			volume "a" {
 				destination = "/a"
-				backup {}
+				backup { every = "6h" }
 			}
 			volume "b" {
 				destination = "/b"

@@ -255,7 +255,7 @@ func faults() []fault {
 			c.Status.NodeLossCheck = &api.NodeLossCheck{Tolerated: api.ToleratedNo, Critical: []api.NodeLoss{
 				{Name: "n1", Missing: 1, Instance: "ml[0]", Lacks: api.Filter{Kind: api.FilterDevice, Name: "gpu"}}}}
 		}},
-		{"warning node-loss n1", "would lose all 2 GiB", "backup {}", func(c cluster) {
+		{"warning node-loss n1", "would lose all 2 GiB", "cube docs volume-backups", func(c cluster) {
 			c.Data = []api.VolumeData{{Volume: "data", NodeName: "n1", Job: "db", Size: 2 << 30}}
 		}},
 		{"warning node-loss n1", "the writes of the last 3h", "more often", func(c cluster) {

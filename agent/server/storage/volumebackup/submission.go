@@ -38,9 +38,10 @@ func NoStoreWarnings(state *fsm.Snapshot, jobs []*api.Job) []api.Problem {
 	var job string
 	var volumes []string
 	for _, j := range jobs {
+		old := state.Job(j.Name)
 		for _, r := range j.WrittenVolumes() {
-			isNew := r.Kind == api.VolumeOwn && state.OwnVolume(r.Source).ID == "" && !state.Job(j.Name).Uses(r.Source)
-			if isNew && j.BacksUpByDefault(r.Source) && !slices.Contains(volumes, r.AsDeclared()) {
+			exists := state.OwnVolume(r.Source).ID != "" || (old != nil && old.Uses(r.Source))
+			if r.Kind == api.VolumeOwn && !exists && j.BacksUpByDefault(r.Source) && !slices.Contains(volumes, r.AsDeclared()) {
 				job = cmp.Or(job, j.Name)
 				volumes = append(volumes, r.AsDeclared())
 			}

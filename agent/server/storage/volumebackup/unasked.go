@@ -117,7 +117,10 @@ func (s *Service) inquire(ctx context.Context, q *inquiry, v fsm.BackedUpVolume,
 	q.attempts++
 	asking, cancel := context.WithTimeout(ctx, logPatience)
 	defer cancel()
-	err := walarchive.CheckUnasked(asking, s.instance(from.row), locator(s.replica.Snapshot(), from))
+	var err error
+	if !v.LogWorks() {
+		err = walarchive.CheckUnasked(asking, s.instance(from.row), locator(s.replica.Snapshot(), from))
+	}
 	refusal, refused := errors.AsType[walarchive.RefusedError](err)
 	found := v.Database
 	switch {
