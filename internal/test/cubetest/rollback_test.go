@@ -2,6 +2,7 @@ package cubetest
 
 import (
 	"os"
+	"slices"
 	"testing"
 
 	"cube/api"
@@ -178,4 +179,25 @@ func TestRollbackBlocksNothingOnceTheBackupsHaveEnded(t *testing.T) {
 		o.expectRollback(false)
 		o.must("volume move -to " + machineAfter(home.Name) + " " + db.volume)
 	})
+}
+
+func TestNoticeOfAGapEndsWhileItsMachineIsDown(t *testing.T) {
+	tier.Slow(t)
+	withOperator(t, 1, func(o *operator) {
+		home := o.machineOf("db")
+		o.consents = true
+		goBack := o.snapshotDisk(home)
+		o.must("volume backup now db-data_db")
+		goBack()
+		o.repair(home)
+		o.pause(30)
+		o.must("volume backup now -accept-loss db-data_db db-data_db")
+		o.pause(120)
+		isGap := func(a alarm) bool { return a.kind == api.KindBackupGap }
+		if !slices.ContainsFunc(o.pager.alarms(), isGap) {
+			o.fail("no message tells of the gap")
+		}
+		o.lose(home)
+		home.check(o.pager.awaitClosed(func(a alarm) bool { return !isGap(a) }))
+	}, variety{postgres: true}.apply, withPager)
 }

@@ -28,11 +28,11 @@ func task(more string) string {
 
 func badFiles() []badFile {
 	files := []badFile{
-		{"parentheses", "a = " + strings.Repeat("(", 70_000), ":1:69: brackets, blocks and strings are nested"},
+		{"parentheses", "a { b = " + strings.Repeat("(", 70_000), ":1:72: brackets, blocks and strings are nested"},
 		{"blocks", strings.Repeat("a {", 200_000), ":1:1: the file is too large"},
 		{"blocks in lines", strings.Repeat("a {\n", 200_000), ":1:1: the file is too large"},
 		{"fewer blocks", strings.Repeat("a {\n", 40_000), ":65:3: brackets, blocks and strings are nested"},
-		{"minus", "a = " + strings.Repeat("-", 1_000_000) + "1", ":1:1: the file is too large"},
+		{"minus", "a { b = " + strings.Repeat("-", 1_000_000) + "1", ":1:1: the file is too large"},
 		{"a number with an exponent", task(`user = "x${1e10000000}"`),
 			":3:14: numbers with an exponent are not supported"},
 		{"digits", task("count = " + strings.Repeat("9", 900_000)), ":3:11: the number has too many digits"},

@@ -60,6 +60,9 @@ func (p *openProblem) isOutOfSight(s *fsm.Snapshot) bool {
 	if n := s.Node(p.NodeID); n == nil || n.Status != api.NodeDown {
 		return false
 	}
+	if p.Kind == api.KindBackupGap { // It ends by the clock.
+		return false
+	}
 	if p.Object == api.ProblemVolume { // The problem is over if the volume is no longer in use on that node.
 		inUse := func(b api.VolumeBinding) bool { return !b.Use.Unused }
 		return p.Kind == api.KindSpareCopy || slices.ContainsFunc(s.VolumeBindingsOn(p.NodeID, p.Name), inUse)

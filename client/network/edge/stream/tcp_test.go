@@ -224,7 +224,7 @@ func TestSlowReaderGetsWhatWasSentBeforeTheClose(t *testing.T) {
 	netnstest.Sh(t, "cd /proc/sys/net/ipv4; echo 4096 65536 65536 >tcp_rmem; echo 4096 2097152 2097152 >tcp_wmem")
 	l := newFixture(t).start(api.Expose{}).instance("127.0.0.1:1")
 	client, instance := dial(t, "tcp", exposed), accept(t, l)
-	const size = 512 << 10
+	const size = 160 << 10 // more than the client takes at once, and less than the proxy queues
 	instance.Write(make([]byte, size))
 	instance.(*net.TCPConn).SetLinger(60) // Close blocks until the proxy has it all.
 	instance.Close()
