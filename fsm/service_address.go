@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"iter"
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -222,7 +223,9 @@ func (t *tables) missingAddresses(j *api.Job) (n int) {
 // may be nil. Automatic reverts, scheduled runs and one-off jobs are never refused, so they may get no address.
 func (s *state) updateAddresses(name string, old, j *api.Job) {
 	sameVersion := old != nil && j != nil && old.Version == j.Version
-	if sameVersion && slices.Equal(old.Tasks, j.Tasks) {
+	// Counts that have waited for a release step change without a new version.
+	sameCounts := sameVersion && (s.fsmVersion < 2 || maps.Equal(old.KeptCounts, j.KeptCounts))
+	if sameCounts && slices.Equal(old.Tasks, j.Tasks) {
 		return
 	}
 	s.expireAddresses()
@@ -416,7 +419,7 @@ func (s *state) restoreAddress(r *reader) {
 	row := addressRow{ServiceTarget{r.String(), r.String(), int(r.Varint())}, r.Uvarint32(), r.Varint()}
 	_, twice := s.addresses.find(row.ServiceTarget)
 	_, wanted := addressedSlots(s.currentJob(row.Job), row.Task)
-	orphan := row.FreedAt == 0 && row.Slot >= wanted
+	orphan := row.FreedAt == 0 && wanted == AllSlots // FSM version 1 can leave slots above the count in use.
 	outOfRange := row.Slot < AllSlots || row.FreedAt < 0 || row.Offset >= poolSize(s.network)
 	if twice || orphan || outOfRange {
 		r.Fail("job %q has an invalid service address", row.Job)

@@ -73,6 +73,31 @@ func TestAddressesStayWithTheirNames(t *testing.T) {
 	c.leadsNowhere(service)
 }
 
+func TestAddressesFollowACountThatWaitsForARelease(t *testing.T) {
+	for version := uint16(1); version <= LatestVersion; version++ {
+		for _, count := range []int{2, 4} {
+			c := &cluster{t: t, m: newAt(version), at: startOfTime}
+			c.ok(&InitCluster{ClusterID: "c1"})
+			c.nodes("n1")
+			c.register(withPort("shop", 3))
+			next := withPort("shop", count)
+			next.Tasks[0].Release = &api.Release{Command: "migrate"}
+			c.register(next)
+			equal(t, "slots while it waits", c.m.Snapshot().AddressedSlots("shop", "db"), 3)
+
+			s := c.m.state
+			s.replaceVersion(s.jobs.get("shop"), 0, s.currentJob("shop").Released(next.Tasks[0]))
+			s.assignOptionalAddresses()
+			c.nodes("n2") // This publishes the state.
+			want := count
+			if version == 1 {
+				want = 3
+			}
+			equal(t, "slots in a snapshot", restored(t, c.m.Snapshot()).Snapshot().AddressedSlots("shop", "db"), want)
+		}
+	}
+}
+
 func TestLargeTasksLeaveAddressesForSmallOnes(t *testing.T) {
 	c := newCluster(t)
 	large := &RegisterJobs{}
