@@ -1,6 +1,7 @@
 package cubetest
 
 import (
+	"bytes"
 	"fmt"
 	"sync"
 
@@ -47,6 +48,9 @@ func (c *stateChecker) forServer(server string) func(*fsm.Snapshot) {
 		switch {
 		case !known:
 			c.states[s.Index()] = fingerprint
+			if err := checkSnapshot(s); err != nil {
+				c.violations = append(c.violations, fmt.Sprintf("%s at index %d: %v", server, s.Index(), err))
+			}
 		case first != fingerprint:
 			c.violations = append(c.violations,
 				fmt.Sprintf("at index %d, the state of %s differs from that of the other servers", s.Index(), server))
@@ -54,6 +58,18 @@ func (c *stateChecker) forServer(server string) func(*fsm.Snapshot) {
 			c.compared++
 		}
 	}
+}
+
+// checkSnapshot verifies, for some of the compared states, that a server could start from their snapshot.
+func checkSnapshot(s *fsm.Snapshot) error {
+	if s.Index()%64 != 0 {
+		return nil
+	}
+	var saved bytes.Buffer
+	if err := s.Persist(&saved); err != nil {
+		return err
+	}
+	return fsm.New().Restore(&saved)
 }
 
 // report returns up to ten violations and the number of states compared.
