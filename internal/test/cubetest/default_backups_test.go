@@ -125,8 +125,8 @@ func TestPostgresGetsContinuousBackupsUnasked(t *testing.T) {
 		o.consents = true
 		o.must(withBlock("backup {}"))
 		o.pause(60)
-		o.must(withBlock(""))
-		o.pause(120)
+		o.cube(withBlock("") + " -detach") // This lets no time pass, so the leader hasn't asked the database yet.
+		o.expect(0, "volume backup now db-data_db")
 		o.expect(0, "volume list", "continuous")
 
 		o.consents = false

@@ -5,11 +5,13 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"cube/agent/server/core/auditlog"
 	"cube/agent/server/core/replica"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/signal"
 )
 
 // BackUpVolume implements api.VolumeBackups.
@@ -99,17 +101,14 @@ func (s *Service) backUpNow(ctx context.Context, from *source, to store, consent
 		}
 	}
 	report(api.VolumeBackupProgress{Stage: api.BackupWaiting})
-	// The loop may not have seen the volume yet.
-	found := findSources(s.replica.Snapshot())
-	for _, c := range scheduleChanges(s.replica.Snapshot(), found, s.addresses()) {
-		if _, err := s.replica.Apply(c, replica.LoopOrigin("volume-backup")); err != nil {
-			return nil, err
-		}
+	found, err := s.awaitSchedule(ctx, from.VolumeKey)
+	if err != nil {
+		return nil, err
 	}
 	state := s.replica.Snapshot()
 	v, _ := state.BackedUpVolume(from.Ref)
 	volumes := append([]fsm.BackedUpVolume{v}, found[from.VolumeKey].companions(state, to.to)...)
-	err := s.withRuns(ctx, volumes, from.job.Namespace(), to, func(runs []*run) (err error) {
+	err = s.withRuns(ctx, volumes, from.job.Namespace(), to, func(runs []*run) (err error) {
 		r := runs[0]
 		r.acceptsLoss = consent.CoversVolume(from.Volume)
 		err = r.sync(ctx, from.job.Namespace())
@@ -128,4 +127,26 @@ func (s *Service) backUpNow(ctx context.Context, from *source, to store, consent
 		return m, api.Errorf(api.CodeConflict, "%s to %s: %v", from.instance(), to.nameFor(p), errorFor(p, err))
 	}
 	return m, nil
+}
+
+// awaitSchedule returns the sources once the volume's row is up to date. The loop may not have seen the volume yet, and
+// a database may not have said yet which kind of backup it can have.
+func (s *Service) awaitSchedule(ctx context.Context, key fsm.VolumeKey) (sources, error) {
+	deadline := time.Now().Add(logPatience)
+	for {
+		state := s.replica.Snapshot()
+		found := findSources(state)
+		for _, c := range scheduleChanges(state, found, s.addresses()) {
+			if _, err := s.replica.Apply(c, replica.LoopOrigin("volume-backup")); err != nil {
+				return nil, err
+			}
+		}
+		from := found[key]
+		if from == nil || !from.active || !from.awaitsFinding(state) || time.Now().After(deadline) {
+			return found, nil
+		}
+		if !signal.Pause(ctx, passInterval/4) {
+			return nil, context.Cause(ctx)
+		}
+	}
 }

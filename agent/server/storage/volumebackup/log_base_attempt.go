@@ -187,6 +187,9 @@ func (s *Service) backUpOn(ctx context.Context, r *run, from *source, node *api.
 		})
 		result, err := call(ctx, order, h, progress)
 		gaveWay = err != nil && context.Cause(ctx) == errStartedAgain
+		if gaveWay {
+			return nil, public{errStartedAgain}
+		}
 		return result, err
 	}, progress)
 	if gaveWay { // Nothing has failed: the log goes on, and a base follows.

@@ -264,7 +264,7 @@ func (v *source) ready(s *fsm.Snapshot) bool {
 	if !v.isDump() && v.empty(s) {
 		return false
 	}
-	if row, _ := s.BackedUpVolume(v.Ref); v.mayBePostgres() && row.Database.Kind == "" {
+	if v.awaitsFinding(s) {
 		return false
 	}
 	if v.lent || v.job.Type.Completes() {

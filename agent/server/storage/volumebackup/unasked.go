@@ -53,6 +53,12 @@ func (v *source) mayBePostgres() bool {
 	return true
 }
 
+// awaitsFinding reports whether it is still unknown which kind of backups the volume gets.
+func (v *source) awaitsFinding(s *fsm.Snapshot) bool {
+	row, _ := s.BackedUpVolume(v.Ref)
+	return v.mayBePostgres() && row.Database.Kind == ""
+}
+
 // asFirstBackup lets such volumes have their first backups one at a time, because an upgrade or a new store makes them
 // all due at once. That also leaves a transfer for the other backups.
 func (s *Service) asFirstBackup(ctx context.Context, from *source, row backupstate.Store, work func() error) error {
