@@ -16,14 +16,13 @@ import (
 )
 
 // TestWholeAppLosesEachMachine cuts the power of each of the whole app's three machines in turn, and replaces it. What
-// 'cube cluster status' has said beforehand must be what happens.
+// 'cube cluster status' has said beforehand must be what happens. The app's file says nothing about backups.
 func TestWholeAppLosesEachMachine(t *testing.T) {
 	a := newWholeApp(t)
 	a.onlyServers = true
 	a.visitor.Timeout = 5 * time.Second
 	a.shell(fmt.Sprintf(`echo 'backup { to = %q }' >/run/cluster.hcl; cube settings apply /run/cluster.hcl
-		sed 's|{ \(destination = "/var/lib/postgresql"\) }|{\n\1\nbackup {\ncontinuous = "postgres"\nrehearse = "1m"\n}\n}|' \
-			later/cube.hcl >cube.hcl
+		sed 's|.*redis:1"|&\nargs = ["redis-server", "--appendonly", "yes"]|' later/cube.hcl >cube.hcl
 		cube run`, t.TempDir()))
 	a.upload()
 	a.addMachine()
@@ -49,7 +48,7 @@ func (a *wholeApp) forecast() []api.MachineLoss {
 
 // awaitRehearsal waits until Cube has restored and queried the database by itself, away from its machine.
 func (a *wholeApp) awaitRehearsal() {
-	waittest.Eventually(a.t, "a rehearsal has passed", 5*time.Minute, func() error {
+	waittest.Eventually(a.t, "a rehearsal has passed", 10*time.Minute, func() error {
 		signal.Pause(a.t.Context(), time.Second) // Each look starts a process.
 		all := a.forecast()
 		for _, m := range all {
@@ -109,10 +108,8 @@ func (a *wholeApp) lose(name string) api.MachineLoss {
 	victim := a.servers[i]
 	a.servers = slices.Delete(a.servers, i, i+1) // Commands and visitors now go to another machine.
 	a.awaitService()
-	seen := a.visit(2)
-	a.shell("cube volume backup now uploads_notes; cube volume backup now data_notes")
+	seen := a.visit(75)
 	a.t.Log(a.shell("cube cluster status"))
-	seen = append(seen, a.visit(15)...)
 
 	asked, all := time.Now(), a.forecast()
 	forecast := all[slices.IndexFunc(all, func(m api.MachineLoss) bool { return m.Name == name })]
@@ -142,6 +139,11 @@ func (a *wholeApp) lose(name string) api.MachineLoss {
 
 // checkLoss checks that the site still has all that the forecast has not put at risk.
 func (a *wholeApp) checkLoss(forecast api.MachineLoss, asked time.Time, seen []sighting, after sighting) {
+	for _, d := range forecast.Data {
+		if d.AtMost == 0 || d.AtMost > 2*time.Minute {
+			a.t.Errorf("%s has no recent backup: %q", d.Volume, forecast.Lines)
+		}
+	}
 	for volume, left := range after.items {
 		safe := asked
 		if i := slices.IndexFunc(forecast.Data, func(d api.DataAtRisk) bool { return d.Volume == volume }); i >= 0 {

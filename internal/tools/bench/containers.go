@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"flag"
+	"os/exec"
+	"path/filepath"
 	"time"
 
 	"cube/internal/tools/bench/containers"
@@ -65,6 +67,38 @@ func measurePostgres(ctx context.Context, args []string) error {
 		return err
 	}
 	r, err := containers.Postgres(ctx, cfg, *image)
+	if err != nil {
+		return err
+	}
+	return o.publish(r)
+}
+
+// measureBackups measures what the default backups lose and cost.
+func measureBackups(ctx context.Context, args []string) error {
+	f := flag.NewFlagSet("backups", flag.ContinueOnError)
+	var o options
+	cfg := containers.Config{Progress: progress()}
+	f.StringVar(&o.json, "json", "", "also write the result to this file")
+	f.StringVar(&cfg.Cube, "cube", "bin/cube", "binary to measure")
+	f.DurationVar(&cfg.Timeout, "timeout", time.Hour, "maximum duration before the run fails")
+	var backups containers.BackupOptions
+	f.StringVar(&backups.Image, "image", "cube/mariadb:1", "image with MariaDB and Python")
+	f.DurationVar(&backups.Window, "window", 6*time.Minute, "how long to watch each volume")
+	f.StringVar(&backups.Only, "only", "", "only watch the volumes whose name contains this, such as SQLite")
+	if err := f.Parse(args); err != nil {
+		return err
+	}
+	rclone, err := exec.LookPath("bin/rclone/bin/rclone") // from 'make tools'
+	if err != nil {
+		rclone, err = exec.LookPath("rclone")
+	}
+	if err == nil {
+		backups.Rclone, err = filepath.Abs(rclone)
+	}
+	if err != nil {
+		return err
+	}
+	r, err := containers.Backups(ctx, cfg, backups)
 	if err != nil {
 		return err
 	}

@@ -35,6 +35,7 @@ func scenarios() []scenario {
 		{"containers", "compare the start of 60 containers with Docker, and cut a machine's power", measureContainers},
 		{"recovery", "compare the backup and the restore of PostgreSQL with pg_basebackup and restic", measureRecovery},
 		{"postgres", "measure what continuous backups cost PostgreSQL and the leader", measurePostgres},
+		{"backups", "measure what the default backups lose and cost, for five kinds of volume", measureBackups},
 		{"footprint", "compare the memory and CPU time of Cube and Docker on one machine with an app", measureFootprint},
 		{"edge", "compare the CPU time and memory of the edge process with Traefik, Caddy and nginx", measureEdge},
 		{"c1m", "submit a million instances to 5,000 simulated nodes at the same time", c1m()},

@@ -67,22 +67,30 @@ func (v *visitor) readPage() (version int, checked time.Time, err error) {
 }
 
 // dialFrom connects from within a machine's network.
-func dialFrom(m *machine.Machine, address string) (net.Conn, error) {
+func dialFrom(m *machine.Machine, address string) (conn net.Conn, err error) {
+	err = inNetworkOf(m, func() (err error) {
+		conn, err = net.Dial("tcp", address)
+		return err
+	})
+	return conn, err
+}
+
+// inNetworkOf calls open in a machine's network, to which its sockets then belong.
+func inNetworkOf(m *machine.Machine, open func() error) error {
 	there, err := os.Open(m.Network())
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer there.Close()
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	home, err := os.Open("/proc/thread-self/ns/net")
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer home.Close()
 	if err := unix.Setns(int(there.Fd()), unix.CLONE_NEWNET); err != nil {
-		return nil, err
+		return err
 	}
-	conn, err := net.Dial("tcp", address)
-	return conn, errors.Join(err, unix.Setns(int(home.Fd()), unix.CLONE_NEWNET))
+	return errors.Join(open(), unix.Setns(int(home.Fd()), unix.CLONE_NEWNET))
 }
