@@ -469,8 +469,8 @@ func TestContinuousTurnedOff(t *testing.T) {
 		f.comesToSay(generous, "slots: 0", slots...)
 		f.does("run", write(t, "ledger.hcl", ledgerTask))
 		f.awaitContinuous()
-		f.does("run", "-accept-loss", "ledger_ledger",
-			write(t, "ledger.hcl", regexp.MustCompile(`backup \{[^}]*\}`).ReplaceAllString(ledgerTask, "")))
+		without := regexp.MustCompile(`backup \{[^}]*\}`).ReplaceAllString(ledgerTask, "backup = false")
+		f.does("run", "-accept-loss", "ledger_ledger", write(t, "ledger.hcl", without))
 		f.comesToSay(generous, "slots: 0", slots...)
 		if f.ledgerContainer() != container {
 			t.Error("the database has restarted")

@@ -41,7 +41,8 @@ func NoStoreWarnings(state *fsm.Snapshot, jobs []*api.Job) []api.Problem {
 		old := state.Job(j.Name)
 		for _, r := range j.WrittenVolumes() {
 			exists := state.OwnVolume(r.Source).ID != "" || (old != nil && old.Uses(r.Source))
-			if r.Kind == api.VolumeOwn && !exists && j.BacksUpByDefault(r.Source) && !slices.Contains(volumes, r.AsDeclared()) {
+			isNew := r.Kind == api.VolumeOwn && !exists
+			if isNew && j.BacksUpByDefault(r.Source) && !slices.Contains(volumes, r.AsDeclared()) {
 				job = cmp.Or(job, j.Name)
 				volumes = append(volumes, r.AsDeclared())
 			}
