@@ -280,12 +280,14 @@ func TestBackupsGoOnForABorrower(t *testing.T) {
 		const sharing = "access = \"multi-writer\"\nsource ="
 		o.withBackup(db)
 		o.must(o.rewritten(db, "source =", sharing))
+		home := o.machineOf("db")
 		borrower := &app{name: "db", taskFile: taskFile{job: "cron", task: "cron", label: "data", source: "db-data_db",
 			destination: "/data", count: 1}}
 		o.must(o.rewritten(borrower, "source =", sharing))
 		for _, stop := range []string{"stop db", "stop -purge db"} {
 			o.must(stop)
 			last := o.backupsOf(db.volume)[1]
+			home.check(os.WriteFile(filepath.Join(home.DataDir(), "client/volumes", db.volume, stop), nil, 0o600))
 			o.pause(70)
 			if o.backupsOf(db.volume)[1] == last {
 				o.fail("backups have ended")

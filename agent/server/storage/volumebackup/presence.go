@@ -84,6 +84,9 @@ func (s *Service) checkPresence(ctx context.Context, m manifest, row backupstate
 		return
 	}
 	missing := errors.Is(err, fs.ErrNotExist) || isDamage(err) || walarchive.EndsArchive(err)
+	if !missing && row.Log.On { // The follower reports a store that fails, and says that writes are at risk.
+		return
+	}
 	_ = s.withRunOf(ctx, &m, func(r *run) error { // It records what it finds.
 		if !missing || r.latestBackup().ID != m.ID {
 			return nil
