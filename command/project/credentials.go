@@ -38,7 +38,7 @@ func looksLikeCredential(path string, info fs.FileInfo) bool {
 	if info.Size() > maxCredentialFile {
 		return false
 	}
-	text, _ := os.ReadFile(path) // Whoever copies the file reports the error.
+	text, _ := os.ReadFile(path) // Copying the file reports the error.
 	return HasCredential(string(text))
 }
 

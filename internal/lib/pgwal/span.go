@@ -15,12 +15,8 @@ import (
 	"strings"
 )
 
-const (
-	// PageSize is the only wal_block_size that is supported, in bytes.
-	PageSize = 8192
-	// SlotPrefix starts the names of Cube's replication slots.
-	SlotPrefix = "cube_backup_"
-)
+// PageSize is the only wal_block_size that is supported, in bytes.
+const PageSize = 8192
 
 // LSN is a position in the log, in bytes.
 type LSN uint64

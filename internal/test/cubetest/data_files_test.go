@@ -24,7 +24,7 @@ type variety struct {
 
 func varietyFor(seed uint64) variety {
 	return []variety{{}, {postgres: true}, {compose: true, nested: true}, {nested: true}, {array: true},
-		{unasked: true}, {compose: true, postgres: true}, {nested: true, onHost: true},
+		{unasked: true, compose: seed/11%2 == 1}, {compose: true, postgres: true}, {nested: true, onHost: true},
 		{nested: true, paired: true, migrates: true}, {compose: true, nested: true, paired: true},
 		{postgres: true, migrates: true}}[seed%11]
 }
@@ -105,6 +105,9 @@ func (a *app) renderCompose(f taskFile) string {
 	scratch := when(f.destination != "/data", "/data,") + when(f.inner == "scratch", innerPath)
 	policy := cmp.Or(when(f.backup, "{every: 1m"+when(f.continuous, ", continuous: postgres")+"}"), "false")
 	innerPolicy := cmp.Or(when(f.backup && f.destination != "" && a.paired, "{every: 1m}"), "false")
+	if a.unasked && f.backup {
+		policy = "true"
+	}
 	backups := when(f.destination != "", f.destination+": "+policy+",") +
 		when(f.inner == "volume", innerPath+": "+innerPolicy)
 	return fmt.Sprintf(`name: %s

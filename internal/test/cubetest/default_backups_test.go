@@ -116,6 +116,35 @@ func TestPostgresKeepsItsLogWithoutItsBlock(t *testing.T) {
 	}, variety{postgres: true}.apply)
 }
 
+func TestPostgresMustBeAbleToStartWithItsSlot(t *testing.T) {
+	withOperator(t, 1, func(o *operator) {
+		db, minimal := o.apps[0], fakeDriver+"\n"+`args = ["-c", "wal_level=minimal"]`
+		o.consents = true
+		o.expect(1, o.rewritten(db, continuousBlock, "backup {}", fakeDriver, minimal), "would not start",
+			"First run the file without that argument")
+		o.must(o.rewritten(db, continuousBlock, "backup {}"))
+		o.expect(0, o.rewritten(db, fakeDriver, minimal))
+	}, variety{postgres: true}.apply)
+}
+
+func TestComposeVolumesAreBackedUpUnlessTheySayNo(t *testing.T) {
+	withOperator(t, 1, func(o *operator) {
+		db := o.apps[0]
+		o.pause(90)
+		if o.hasBackups(db.volume) {
+			o.fail("false has no effect")
+		}
+		file := filepath.Join(o.dir, "db", "compose.yaml")
+		text := strings.Replace(db.renderCompose(db.taskFile), "/data: false,", "", 1)
+		o.Servers[0].check(os.WriteFile(file, []byte(text), 0o600))
+		o.expect(0, "run "+file)
+		o.pause(90)
+		if !o.hasBackups(db.volume) {
+			o.fail("the volume has no backups")
+		}
+	}, variety{compose: true}.apply)
+}
+
 func TestPostgresGetsContinuousBackupsUnasked(t *testing.T) {
 	withOperator(t, 1, func(o *operator) {
 		db := o.apps[0]

@@ -92,12 +92,20 @@ func (r *Replica) authorizeConsent(c *fsm.Command, p *api.Permissions, clearance
 		if !saysOff && !clearance.CoversLoss(&l) {
 			continue
 		}
-		if !mayAccept(p, l) {
-			return api.Errorf(api.CodeForbidden, "%s can't accept the loss of data, because it lacks the %q capability", p.Who, api.CapExec).
-				WithHint("Ask somebody with the role developer to run the command")
+		if err := AuthorizeLoss(p, l); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// AuthorizeLoss returns an error unless the caller may accept the loss. Apply calls it for all that the guard finds.
+func AuthorizeLoss(p *api.Permissions, l api.Loss) error {
+	if mayAccept(p, l) {
+		return nil
+	}
+	return api.Errorf(api.CodeForbidden, "%s can't accept the loss of data, because it lacks the %q capability", p.Who, api.CapExec).
+		WithHint("Ask somebody with the role developer to run the command")
 }
 
 // mayAccept reports whether the caller may accept a loss. That is a person's decision, and a pipeline would repeat it

@@ -30,8 +30,8 @@ func (s *Service) BackUpVolume(ctx context.Context, name string, of api.VolumeBa
 		if !w.Consent.CoversVolume(from.Volume) {
 			continue
 		}
-		if err := api.PermissionsFrom(ctx).Require(api.CapExec, from.job.Namespace()); err != nil {
-			return nil, err // A pipeline can't accept a loss.
+		if err := replica.AuthorizeLoss(api.PermissionsFrom(ctx), api.Loss{Job: from.job.Name}); err != nil {
+			return nil, err
 		}
 	}
 	if err := s.replica.CheckWrite(w); err != nil {

@@ -9,6 +9,8 @@ import (
 	"cube/api/brief"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/fsm/backupstate"
+	"cube/internal/lib/pgwal"
 	"cube/internal/lib/restic"
 	"cube/scheduler"
 )
@@ -21,6 +23,9 @@ func hasRestic(n *api.Node) bool { return n.Attributes[api.AttrRestic] != "" }
 // its failures are reported anyway, and must not hold up an urgent update.
 func (s *Service) CheckVolumeBackups(state *fsm.Snapshot, jobs []*api.Job) error {
 	for _, j := range jobs {
+		if err := checkSlotsStay(state, j); err != nil {
+			return err
+		}
 		for t, r := range j.WrittenVolumes() {
 			if r.Backup == nil || backsUp(state.Job(j.Name), r.Source) {
 				continue
@@ -28,6 +33,23 @@ func (s *Service) CheckVolumeBackups(state *fsm.Snapshot, jobs []*api.Job) error
 			if err := s.checkTools(state, j, t, *r); err != nil {
 				return fmt.Errorf("job %q: cannot back up volume %s: %w", j.Name, r.AsDeclared(), err)
 			}
+		}
+	}
+	return nil
+}
+
+// checkSlotsStay refuses the arguments with which PostgreSQL can't start while it has one of Cube's replication slots.
+func checkSlotsStay(state *fsm.Snapshot, j *api.Job) error {
+	hasSlot := func(s backupstate.Store) bool { return s.Log.Slot }
+	for b := range state.VolumeBindings(j.Name, "") {
+		v, _ := state.BackedUpVolumeAt(b.NodeID, b.Volume)
+		t := j.ForSlot(b.Slot).Task(b.Task)
+		if !t.Uses(b.Volume) || !slices.ContainsFunc(v.Stores, hasSlot) {
+			continue
+		}
+		if i := slices.IndexFunc(t.Args, pgwal.ForbidsSlots); i >= 0 {
+			return api.Errorf(api.CodeConflict, "job %q: PostgreSQL would not start with %s, because volume %s has continuous backups", j.Name, t.Args[i], b.Volume).
+				WithHint("First run the file without that argument, and with backup {} in the volume block. In a Compose file, that is x-cube: {backups: {PATH: {}}}")
 		}
 	}
 	return nil

@@ -91,7 +91,7 @@ func Backups(ctx context.Context, cfg Config, o BackupOptions) (*result.Result, 
 				func(ctx context.Context) error { return t.watchBackups(ctx, load.name, o.Window) })
 		}
 		if loads[len(loads)-1].name == fewUploads {
-			steps = append(steps, t.measureHistory)
+			steps = append(steps, func(ctx context.Context) error { return t.measureHistory(ctx, o.Window) })
 		}
 		return t.result, t.run(ctx, hello, steps...)
 	})
@@ -193,10 +193,11 @@ func (t *backupTrial) watchBackups(ctx context.Context, name string, window time
 	return err
 }
 
-// measureHistory compares a volume that has its first backups with one that has as many as it will ever keep.
-func (t *backupTrial) measureHistory(ctx context.Context) error {
+// measureHistory compares a volume that has its first backups with one that has as many as it will ever keep. A
+// rehearsal stands for a restore, which would begin a new history.
+func (t *backupTrial) measureHistory(ctx context.Context, window time.Duration) error {
 	backUp := `"$PROGRAM" volume backup now ` + t.volume + " >&2"
-	restore := fmt.Sprintf(`"$PROGRAM" volume backup get %s latest >/dev/null`, t.volume)
+	restore := `"$PROGRAM" volume backup rehearse ` + t.volume + " -- true >&2"
 	var took [2][2]time.Duration
 	for turn := range took {
 		history := fmt.Sprintf("for _ in $(seq %d); do %s; done", turn*keptAfterAMonth, backUp)
@@ -208,10 +209,12 @@ func (t *backupTrial) measureHistory(ctx context.Context) error {
 			if err := t.onServer(ctx, soloPrelude+"for _ in 1 2 3; do "+script+"; done"); err != nil {
 				return err
 			}
-			took[turn][i] = time.Since(began)
+			took[turn][i] = time.Since(began) / 3
 		}
 	}
-	t.add("a backup with a month's history, against one without", took[1][0].Seconds()/took[0][0].Seconds(), "")
-	t.add("the same for reading it back", took[1][1].Seconds()/took[0][1].Seconds(), "")
-	return nil
+	for i, name := range []string{"a backup with a full check", "a restore"} {
+		t.add(name+" without a history", took[0][i].Seconds(), "s")
+		t.add(name+" with a month's history", took[1][i].Seconds(), "s")
+	}
+	return t.watchBackups(ctx, fewUploads+" with a month's history", window)
 }
