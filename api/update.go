@@ -215,6 +215,9 @@ func (t *Task) StopsFirst(kind JobType) Reason {
 // Task.instance for the full list.
 func SameInstance(a, b *Task) bool { return sameJSON(a.instance(), b.instance()) }
 
+// RunsAlike reports whether an update from task a to task b neither replaces nor reloads an instance. a may be nil.
+func RunsAlike(a, b *Task) bool { return a != nil && SameInstance(a, b) && !NeedsReload(a, b) }
+
 // SameLineage reports whether batch instances that completed under task a still count as complete under task b. Unlike
 // SameInstance, it also compares meta. The state machine calls it when applying log entries, so its behavior must not
 // change between releases.

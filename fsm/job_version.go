@@ -176,6 +176,21 @@ func (s *Snapshot) JobVersion(name string, number uint64) *api.Job {
 	return nil
 }
 
+// StableVersion returns the version that serves: the latest one whose deployment has succeeded. It is nil if there is
+// none. It may be the current one.
+func (t *tables) StableVersion(name string) *api.Job { return t.jobs.get(name).stable() }
+
+func (j *job) stable() *api.Job {
+	if j != nil {
+		for _, v := range j.versions {
+			if v.job.Stable {
+				return v.job
+			}
+		}
+	}
+	return nil
+}
+
 // Versions returns the job's retained versions, newest first.
 func (t *tables) Versions(name string) []*api.Job {
 	var out []*api.Job

@@ -370,11 +370,11 @@ func (s *state) rolloutHalted(j *job) bool {
 	if d.Status != api.DeploymentFailed {
 		return d.Status == api.DeploymentPaused
 	}
-	before := j.version(d.Before)
-	if pos := slices.IndexFunc(j.versions, func(v version) bool { return v.job.Stable }); pos >= 0 {
-		before = &j.versions[pos]
+	before := j.stable()
+	if v := j.version(d.Before); before == nil && v != nil {
+		before = v.job
 	}
-	return before != nil && !api.SameExceptSecrets(j.current(), before.job)
+	return before != nil && !api.SameExceptSecrets(j.current(), before)
 }
 
 // WithDataPasswords returns an earlier version of a job, with the passwords that the databases have now. kept names the

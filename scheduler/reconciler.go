@@ -90,8 +90,8 @@ func (c *reconciler) task(t *api.Task) {
 		return
 	}
 	waits := c.unmetDependency(t)
-	r.waits, r.before = waits.reason != "", c.previousRequest(r)
-	r.waitFailed = waits.failed
+	r.waits, r.waitFailed = waits.reason != "", waits.failed
+	r.before = c.previousRequest(r)
 	c.handOver(r)
 	slots := c.slots(r)
 	keepEmpty(slots, loans)

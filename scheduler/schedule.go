@@ -37,6 +37,8 @@ type State interface {
 	Job(name string) *api.Job
 	// JobVersion returns the given version of the named job, or nil if that version no longer exists.
 	JobVersion(name string, version uint64) *api.Job
+	// StableVersion returns the job's latest version whose deployment has succeeded, or nil.
+	StableVersion(name string) *api.Job
 	// Nodes yields each node and the resources in use on it, sorted by node ID. A node's position in this sequence is
 	// its ordinal. Nodes are never modified in place; a changed node is yielded as a new *api.Node.
 	Nodes() iter.Seq2[*api.Node, api.Resources]

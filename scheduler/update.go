@@ -1,7 +1,6 @@
 package scheduler
 
 import (
-	"maps"
 	"slices"
 	"time"
 
@@ -286,105 +285,6 @@ func (c *reconciler) reportLeftovers(t *api.Task, slots []slot) {
 	if c.state.Deployment(c.job.Name).Unpromoted(t.Name) {
 		c.waitInUpdate(c.waitsFor(t, &slots[filled]))
 	}
-}
-
-// previousRequest returns the request used to replace missing instances while the deployment is on hold. Among the
-// older versions still in use, it picks the newest stable one, falling back to the newest with no failures. It returns
-// nil if no version qualifies. It also returns nil after an automatic revert, since the previous version is then the
-// one that failed.
-func (c *reconciler) previousRequest(r *request) *request {
-	d := c.state.Deployment(c.job.Name)
-	// A migration can take long, and the old version has to keep serving until then.
-	migrating := d != nil && d.Before != 0 && c.job.WaitsForRelease(r.task.Name)
-	blocked := d.IsBlocked(r.task.Name) || migrating
-	if !blocked || d.Automatic {
-		return nil
-	}
-	failed := map[uint64]bool{} // for each older version, whether one of its instances failed
-	for _, rows := range c.bySlot(r.task) {
-		in := c.occupants(rows)
-		if last := in.last(); c.outdated(r, last) {
-			lastFailed := last.FailedPermanently() && last.Desired == api.DesiredRun
-			failed[last.Version] = failed[last.Version] || lastFailed
-		}
-	}
-	var before *api.Job
-	for _, version := range slices.Sorted(maps.Keys(failed)) {
-		j := c.state.JobVersion(c.job.Name, version)
-		if j == nil || c.retiredSince(version, r.task.Name) {
-			continue
-		}
-		foundStable := before != nil && before.Stable
-		isFallback := !foundStable && !failed[version]
-		if j.Stable || isFallback {
-			before = j
-		}
-	}
-	if before == nil {
-		return nil
-	}
-	return c.request(before, before.Task(r.task.Name))
-}
-
-// retiredSince reports whether a later stable version has had no instances of the task. The code of the given version
-// is then obsolete, although its allocations may still be the last ones of their slots.
-func (c *reconciler) retiredSince(version uint64, task string) bool {
-	for later := version + 1; later < c.job.Version; later++ {
-		j := c.state.JobVersion(c.job.Name, later)
-		if j != nil && j.Stable && (j.Task(task) == nil || j.Slots(j.Task(task)) == 0) {
-			return true
-		}
-	}
-	return false
-}
-
-// ranCurrentVersion reports whether a slot has already run the current version. Such a slot must not go back to
-// r.before, which would not see the new data. The slot's allocations may have been removed with their node, so a
-// binding to a new volume also counts as proof.
-func (c *reconciler) ranCurrentVersion(r *request, number uint32, last *model.AllocationRow) bool {
-	if last != nil && !c.outdated(r, last) {
-		return true
-	}
-	if c.job.WaitsForRelease(r.task.Name) { // The release step may have created the binding, so it proves nothing.
-		return false
-	}
-	before := r.before.task.ForSlot(number)
-	for _, volume := range c.job.BoundVolumes(r.task.ForSlot(number)) {
-		for b := range c.state.VolumeBindings(c.job.VolumeOwner(), volume) {
-			ofSlot := b.Task == r.task.Name && b.Slot == number
-			if ofSlot && !before.Uses(volume) {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-// previousAddsVolume reports whether the previous version would start on data in the slot that neither version asks
-// for. That happens if the current version has more slots, and has dropped the data or lets the slots share it.
-func (r *request) previousAddsVolume(number uint32) bool {
-	if int(number) < r.before.job.CountOf(r.before.task) {
-		return false
-	}
-	before, now := r.before.task.ForSlot(number), r.task.ForSlot(number)
-	copied := func(v api.VolumeRequest) bool { return (v.Slot > 0 || !v.Own()) && !now.Uses(v.Source) }
-	dropped := func(p api.HostPath) bool {
-		return !slices.ContainsFunc(now.WrittenHostPaths(), func(o api.HostPath) bool { return o.Source == p.Source })
-	}
-	return slices.ContainsFunc(before.Volumes, copied) || slices.ContainsFunc(before.WrittenHostPaths(), dropped)
-}
-
-// fillInPrevious marks a vacant slot to be filled with the previous version. If that version has already failed in the
-// slot, the reschedule policy applies. Once the reschedule attempts are exhausted, the current version is used instead.
-func (c *reconciler) fillInPrevious(before *request, s *slot) {
-	if c.state.Completed(c.job.Name, before.task.Name, before.job.Version, s.number) {
-		return // The previous version has already completed in this slot.
-	}
-	if s.last != nil && c.endedState(s.last, before.job.Version) == slotFailed {
-		c.reschedule(before.task, s, slotPrevious)
-		return
-	}
-	s.state = slotPrevious
 }
 
 // outdated reports whether the instance is from an older job version and its task has since changed. row may be nil.

@@ -335,8 +335,8 @@ func TestHeldBackVersion(t *testing.T) {
 				task := api.DefaultTask("web")
 				task.Image, task.Reschedule = image, api.DefaultReschedule(api.JobService)
 				task.Reschedule.Attempts = c.retried
-				w.PutJob(&api.Job{Name: "web", Type: api.JobService, Version: uint64(n + 1), Stable: n != 1 || c.stable,
-					Tasks: []*api.Task{task}})
+				w.PutJob(&api.Job{Name: "web", Type: api.JobService, Version: uint64(n + 1),
+					Stable: n == 0 || (n == 1 && c.stable), Tasks: []*api.Task{task}})
 				if n == 1 {
 					w.Apply(&model.Plan{Jobs: []model.JobPlan{{Job: "web",
 						Placements: []model.Placement{{Task: "web", Version: 2, Node: "n1"}}}}})

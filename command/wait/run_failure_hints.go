@@ -186,34 +186,37 @@ func (m *runMonitor) explainNoNodes(ctx context.Context) {
 func (m *runMonitor) revertCommands(ctx context.Context) (commands []string) {
 	suggested := map[string]bool{}
 	for _, job := range cli.SortedKeys(m.jobs) {
-		if suggested[api.NamespaceOf(job)] || !m.canRevert(ctx, m.jobs[job]) {
+		if suggested[api.NamespaceOf(job)] {
 			continue
 		}
-		commands = append(commands, "cube task revert "+m.HintName(job))
+		target := m.revertTarget(ctx, m.jobs[job])
+		if target == nil {
+			continue
+		}
+		commands = append(commands, fmt.Sprint("cube task revert ", m.HintName(job), " ", target.Version))
 		suggested[api.NamespaceOf(job)] = m.secret == ""
 	}
 	return commands
 }
 
-// canRevert reports whether an update failed and there is a stable version for 'cube task revert' to restore.
-func (m *runMonitor) canRevert(ctx context.Context, c *runCondition) bool {
+// revertTarget returns the stable version if an update has failed, and that version differs. Otherwise, it returns nil.
+func (m *runMonitor) revertTarget(ctx context.Context, c *runCondition) *api.Job {
 	if !c.atAwaitedVersion() || c.status.Job.Stopped {
-		return false
+		return nil
 	}
 	if c.check(m.Now()).state == met {
-		return false
+		return nil
 	}
 	history, _, err := m.cluster.JobHistory(ctx, c.name, api.Query{})
 	if err != nil || len(history) == 0 {
-		return false
+		return nil
 	}
 	latest := history[0].Job
-	if latest.Version > c.version {
-		return false
+	i := slices.IndexFunc(history[1:], func(r *api.Revision) bool { return r.Job.Stable })
+	if latest.Version > c.version || i < 0 || !latest.CanRevertTo(history[1+i].Job) {
+		return nil
 	}
-	return slices.ContainsFunc(history, func(r *api.Revision) bool {
-		return r.Job.Stable && latest.CanRevertTo(r.Job)
-	})
+	return history[1+i].Job
 }
 
 // joinAddress returns the -join address that a new client should use. This is the leader's gossip address, with the

@@ -342,6 +342,16 @@ func (w *World) Jobs() iter.Seq[*api.Job] {
 	}
 }
 
+// StableVersion implements State.
+func (w *World) StableVersion(name string) (latest *api.Job) {
+	for _, j := range w.jobs[name] {
+		if j.Stable && (latest == nil || j.Version > latest.Version) {
+			latest = j
+		}
+	}
+	return latest
+}
+
 // JobVersion implements State.
 func (w *World) JobVersion(name string, version uint64) *api.Job {
 	for _, j := range w.jobs[name] {

@@ -62,13 +62,16 @@ func sameNumber(p api.ServicePort) func(api.ServicePort) bool {
 }
 
 // servingLabel returns the label of the instance port that serves p. Ports are matched by label first, and then by
-// number. If both the service and the instance have only one port, those two ports always match.
+// number. But a port that callers couldn't reach, such as one on 127.0.0.1, doesn't win by its label. If both the
+// service and the instance have only one port, those two ports always match.
 func servingLabel(p api.ServicePort, has []api.ServicePort, onlyPort bool) string {
-	if slices.ContainsFunc(has, func(o api.ServicePort) bool { return o.Label == p.Label && o.UDP == p.UDP }) {
+	byLabel := slices.IndexFunc(has, func(o api.ServicePort) bool { return o.Label == p.Label && o.UDP == p.UDP })
+	byNumber := slices.IndexFunc(has, sameNumber(p))
+	if byLabel >= 0 && (has[byLabel].At != 0 || byNumber < 0) {
 		return p.Label
 	}
-	if i := slices.IndexFunc(has, sameNumber(p)); i >= 0 {
-		return has[i].Label
+	if byNumber >= 0 {
+		return has[byNumber].Label
 	}
 	if onlyPort && len(has) == 1 && has[0].UDP == p.UDP {
 		return has[0].Label

@@ -56,6 +56,27 @@ func watchedTasks(s *fsm.Snapshot, d *model.Deployment) (tasks []*api.Task) {
 	return tasks
 }
 
+// isOnTrial reports whether a deployment gives a task anything that has yet to prove itself. Otherwise, its errors are
+// not the fault of the deployment, which may be meant to end them.
+func isOnTrial(s *fsm.Snapshot, d *model.Deployment, t *api.Task) bool {
+	isSameIn := func(j *api.Job) bool { return j != nil && api.RunsAlike(j.Task(t.Name), t) }
+	if isSameIn(s.StableVersion(d.Job)) {
+		return false
+	}
+	if target, _, reverts := reason.Reverted.Parse(s.Job(d.Job).Origin); reverts {
+		if j := s.JobVersion(d.Job, target); j != nil && j.Stable && isSameIn(j) {
+			return false
+		}
+	}
+	for row := range s.JobRows(d.Job) {
+		replaced := max(row.CreatedAt, row.ReloadedAt) >= d.CreatedAt.UnixNano()
+		if row.Task == t.Name && row.Wanted() && (replaced || row.Version != d.Version) {
+			return true
+		}
+	}
+	return false
+}
+
 // acceptsVersion reports whether the step declares the new version good.
 func acceptsVersion(m *deployment.Step) bool {
 	if m == nil {
@@ -209,7 +230,7 @@ func trueSince(holds bool, before, now time.Time) time.Time {
 }
 
 func (w *trafficWatch) compare(ctx context.Context, s *fsm.Snapshot, d *model.Deployment) (f findings) {
-	tasks := watchedTasks(s, d)
+	tasks := slices.DeleteFunc(watchedTasks(s, d), func(t *api.Task) bool { return !isOnTrial(s, d, t) })
 	f.trials = map[string]time.Duration{}
 	if len(tasks) > 0 && len(d.Tasks) > 1 && anyServiceDown(s, s.Job(d.Job)) {
 		// While the rollout restarts the database, errors are not the fault of the web app.

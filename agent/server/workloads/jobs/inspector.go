@@ -165,7 +165,8 @@ func (in *inspector) withRevertHint(p api.Problem, s *api.JobSummary) api.Proble
 	if s.Status != api.JobUpdateFailed && s.Status != api.JobUpdateStuck {
 		return p
 	}
-	if target := in.RevertTarget(s.Name, ""); target != nil {
+	// If the job is already on its way back, an even older version would be no remedy.
+	if target := in.StableVersion(s.Name); target != nil && in.Job(s.Name).CanRevertTo(target) {
 		return wording.WithRevertHint(p, target.Version)
 	}
 	return p
