@@ -30,3 +30,14 @@ func TestBuildOnlyGetsWhatTheUserHandsOver(t *testing.T) {
 		}
 	}
 }
+
+func TestBuildsThatUseEachOtherAreRefused(t *testing.T) {
+	withCluster(t, 0, func(u user) {
+		d := seedDir{u, u.t.TempDir()}
+		d.write("compose.yaml", "{name: shop, services: {a: {build: a}, b: {build: b}}}")
+		d.write("a/Dockerfile", "FROM shop-b")
+		d.write("b/Dockerfile", "FROM shop-a")
+		u.types(1, "run", d.dir)
+		u.complains("cannot build a, b", "each other's images")
+	})
+}

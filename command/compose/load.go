@@ -41,7 +41,7 @@ type Options struct {
 	Namespace string            // .env.NAMESPACE overrides .env
 	Profiles  []string          // if empty, COMPOSE_PROFILES applies
 	// ReadCompose and ReadEnv read the two kinds of files, given their absolute paths. They decide what the project may
-	// read. Their errors must not include the path.
+	// read. Their errors must not include the path. ReadCompose also reads Dockerfiles.
 	ReadCompose, ReadEnv func(path string) (string, error)
 	// Exists reports whether the project has a file or directory, readable or not.
 	Exists func(path string) bool
@@ -175,7 +175,7 @@ func Load(ctx context.Context, o Options) (*Project, error) {
 	p = p.WithoutUnnecessaryResources()
 	return &Project{
 		Project: convert.Project{Project: p, Hidden: &l.variables.hidden, Refused: l.refusedIn(p),
-			HostPaths: l.hostPaths, Exists: o.Exists, Position: l.files.position},
+			HostPaths: l.hostPaths, Exists: o.Exists, ReadFile: o.ReadCompose, Position: l.files.position},
 		Dir:         filepath.Dir(start[0].Filename),
 		MainFile:    filepath.Join(o.Dir, filepath.Base(start[0].Filename)),
 		Files:       slices.Sorted(maps.Keys(l.files.compose)),

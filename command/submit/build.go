@@ -20,6 +20,7 @@ import (
 	"cube/command/project"
 	"cube/internal/lib/ociarchive"
 	"cube/jobspec"
+	"cube/jobspec/convert"
 )
 
 // builtImage is the result of a task's build block, or a packed artifact or seed.
@@ -138,6 +139,7 @@ type build struct {
 	secrets, env    []string // see buildSecrets
 	sharers         []string // the later tasks that have the same build block
 	tag             string   // the image's name in the engine, once it is built
+	baseName        string   // the name under which later builds use the image, if any do
 }
 
 func (b *build) name() string { return cli.TaskPath(b.job.Name, b.Task) }
@@ -151,7 +153,7 @@ func (b *build) sameAs(other *build) bool {
 }
 
 // prepareBuilds checks all build blocks, so that a mistake in the last one isn't found after the others have run.
-func (p *Project) prepareBuilds(ctx context.Context, jobs []*api.Job) (builds []*build, _ error) {
+func (p *Project) prepareBuilds(ctx context.Context, jobs []*api.Job) (builds []*build, err error) {
 	if p.Submission.From != "" {
 		return nil, nil
 	}
@@ -162,13 +164,48 @@ func (p *Project) prepareBuilds(ctx context.Context, jobs []*api.Job) (builds []
 			if err != nil {
 				return nil, cli.Failed(err, "building %q", cli.TaskPath(j.Name, block.Task))
 			}
-			if same := slices.IndexFunc(builds, b.sameAs); same >= 0 {
-				builds[same].sharers = append(builds[same].sharers, b.name())
-			}
 			builds = append(builds, b)
 		}
 	}
+	if p.isCompose() {
+		builds, err = basesFirst(builds, p.compose.job.Bases)
+		if err != nil {
+			return nil, err
+		}
+	}
+	for n, b := range builds {
+		if same := slices.IndexFunc(builds[:n], b.sameAs); same >= 0 {
+			builds[same].sharers = append(builds[same].sharers, b.name())
+		}
+	}
 	return builds, nil
+}
+
+// basesFirst puts each build after those whose results it uses, and tells those their names. bases is by task.
+func basesFirst(builds []*build, bases map[string][]convert.BaseImage) (sorted []*build, _ error) {
+	waiting := map[string]*build{}
+	for _, b := range builds {
+		waiting[b.Task] = b
+	}
+	for _, b := range builds {
+		for _, base := range bases[b.Task] {
+			waiting[base.Task].baseName = base.Name
+			b.Pull = false // Docker would ask a registry for the project's own image.
+		}
+	}
+	isMissing := func(base convert.BaseImage) bool { return waiting[base.Task] != nil }
+	isReady := func(b *build) bool { return !slices.ContainsFunc(bases[b.Task], isMissing) }
+	for len(builds) > 0 {
+		i := slices.IndexFunc(builds, isReady)
+		if i < 0 {
+			return nil, fmt.Errorf("cannot build %s: the Dockerfiles use each other's images in a circle",
+				brief.List(cli.SortedKeys(waiting), 5))
+		}
+		sorted = append(sorted, builds[i])
+		delete(waiting, builds[i].Task)
+		builds = slices.Delete(builds, i, i+1)
+	}
+	return sorted, nil
 }
 
 func prepareBuild(ctx context.Context, s *cli.Session, files *Files, j *api.Job, b api.Build) (*build, error) {
@@ -206,6 +243,11 @@ func (p *Project) buildImage(ctx context.Context, b *build, earlier []*build, pu
 		b.tag = earlier[same].tag
 	} else if err := b.run(ctx, p.s, &p.inputs.Files); err != nil {
 		return i, err
+	}
+	if b.baseName != "" {
+		if _, err := runDocker(ctx, p.s, "tag", "--", b.tag, b.baseName); err != nil {
+			return i, err
+		}
 	}
 	err := i.export(ctx, p.s, b.tag, pushTo, exported)
 	return i, err

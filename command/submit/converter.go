@@ -115,6 +115,13 @@ func (o *Converter) readCompose(ctx context.Context, file Source) (*convert.Resu
 		job.Findings = append(job.Findings, convert.Finding{File: p.MainFile, Line: 1, What: "variable " + name,
 			Why: "the task file cannot read its value from an env file", Instead: "set " + variablePrefix + name})
 	}
+	for _, task := range cli.SortedKeys(job.Bases) {
+		for _, base := range slices.Compact(job.Bases[task]) {
+			job.Findings = append(job.Findings, convert.Finding{File: p.MainFile, Line: 1, What: "build of " + task,
+				Why:     "a task file doesn't give it the image " + base.Name + " that " + base.Task + " builds",
+				Instead: "make them stages of one Dockerfile, and set target"})
+		}
+	}
 	if len(job.Volumes) > 0 {
 		job.Findings = append(job.Findings, convert.Finding{File: p.MainFile, Line: 1, What: "volumes",
 			Why:     "a task file doesn't look for the data that Compose has left in Docker",

@@ -26,6 +26,8 @@ type Project struct {
 	HostPaths map[string]bool
 	// Exists reports whether there is a file or directory at an absolute path.
 	Exists func(path string) bool
+	// ReadFile reads a Dockerfile, given its absolute path.
+	ReadFile func(path string) (string, error)
 	// Position finds a key such as services.web.ports in the project's files.
 	Position func(key string) (file string, line int)
 }
@@ -37,6 +39,8 @@ type ComposeJob struct {
 	Tasks    map[string]string // by service
 	Volumes  map[string]string // the names that Compose gives the volumes in Docker, by their source in the task file
 	External map[string]bool   // the sources of the volumes that Compose would not create
+	// Bases has the images of the project that each task's build uses. The task file can't say that.
+	Bases map[string][]BaseImage
 
 	project *Project
 	draft   *node
@@ -75,7 +79,8 @@ func Compose(p *Project, o Options) (*ComposeJob, error) {
 	c := &compose{conversion: conversion{Options: o, draft: &node{isBlock: true, compact: true}}, project: p,
 		variables: map[int]string{}, owners: map[string]string{}}
 	c.out = &ComposeJob{Result: Result{Variables: map[string]string{}}, Tasks: map[string]string{},
-		Volumes: map[string]string{}, External: map[string]bool{}, project: p, draft: c.draft}
+		Volumes: map[string]string{}, External: map[string]bool{}, Bases: map[string][]BaseImage{},
+		project: p, draft: c.draft}
 	c.draft.note("Generated from the Compose project " + p.Name + ".")
 	c.job = &node{key: "job", label: JobName(p.Name), isBlock: true}
 	c.job.attr("defaults", `"compose"`, 0)

@@ -3,6 +3,7 @@ package convert
 import (
 	"cmp"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
@@ -14,6 +15,7 @@ func (s *service) writeImage() {
 	s.writePlatform()
 	if builder := s.builder(); builder != nil {
 		builder.writeBuild(s.task)
+		s.out.Bases[s.task.label] = builder.findBases()
 		return
 	}
 	s.set(s.task, "image", quote(s.spec.Image), "image")
@@ -45,6 +47,9 @@ func (s *service) writePlatform() {
 // of them builds. That image is in no registry.
 func (s *service) builder() *service {
 	tag, _ := api.SplitPin(s.spec.Image)
+	if tag != "" && s.spec.PullPolicy == types.PullPolicyAlways {
+		return nil
+	}
 	for _, o := range append([]*service{s}, s.services...) {
 		if !o.builds() {
 			continue
@@ -71,6 +76,44 @@ func (s *service) builds() bool {
 		return false
 	}
 	return filepath.IsAbs(b.Dockerfile) || s.project.Exists(filepath.Join(b.Context, b.Dockerfile))
+}
+
+// BaseImage is an image that a project builds, and that another of its builds uses.
+type BaseImage struct {
+	Task string // whose build block makes it
+	Name string // in Docker
+}
+
+// builtName returns the name that Compose gives the result of the service's build.
+func (s *service) builtName() string {
+	tag, _ := api.SplitPin(s.spec.Image)
+	return api.CanonicalImage(cmp.Or(tag, s.project.Name+"-"+s.spec.Name))
+}
+
+// findBases returns the results of other builds that the service's Dockerfile names. Its own name means the published
+// image, as in a service that adds a module to nginx.
+func (s *service) findBases() (bases []BaseImage) {
+	b := s.spec.Build
+	file := b.Dockerfile
+	if !filepath.IsAbs(file) {
+		file = filepath.Join(b.Context, file)
+	}
+	text, err := s.project.ReadFile(file)
+	if err != nil {
+		return nil // The build reports it.
+	}
+	args := b.Args.ToMapping()
+	for name, value := range args {
+		args[name] = s.project.Hidden.Reveal(value)
+	}
+	for _, image := range readDockerfile(text, b.Target, args).images {
+		name := api.CanonicalImage(image)
+		i := slices.IndexFunc(s.services, func(o *service) bool { return o.builtName() == name && o.builds() })
+		if i >= 0 && name != s.builtName() {
+			bases = append(bases, BaseImage{Task: s.services[i].task.label, Name: name})
+		}
+	}
+	return bases
 }
 
 func (s *service) writeBuild(task *node) {

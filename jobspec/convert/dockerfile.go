@@ -17,7 +17,7 @@ const assumedPort = 8080
 // Dockerfile writes a task file that builds a Dockerfile and serves the result, with PostgreSQL if the project uses
 // it. inspect returns what is known about the base image.
 func Dockerfile(src []byte, o Options, inspect func(image string) Image) (*Result, error) {
-	d := readDockerfile(string(src))
+	d := readDockerfile(string(src), "", nil)
 	if d.last.base == "" {
 		return nil, api.Errorf(api.CodeInvalid, "%s: no FROM instruction names a base image", o.FileName)
 	}

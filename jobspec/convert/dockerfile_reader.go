@@ -32,18 +32,25 @@ type stage struct {
 // dockerfile reads the few instructions that matter for a task file, and leaves all errors to the build. It doesn't use
 // BuildKit's parser, which would tie our versions of gRPC and the Docker client to those of its very large module.
 type dockerfile struct {
-	global  stage // the arguments before the first FROM
-	named   map[string]*stage
-	last    *stage
-	secrets []string
-	ssh     bool
+	buildArgs map[string]string
+	global    stage // the arguments before the first FROM
+	named     map[string]*stage
+	last      *stage
+	images    []string // those that the stages start from, copy from or mount
+	secrets   []string
+	ssh       bool
 }
 
-func readDockerfile(text string) *dockerfile {
-	d := &dockerfile{global: stage{args: map[string]string{}, env: map[string]string{}}, named: map[string]*stage{}}
+// readDockerfile reads the stages up to the target, or all if that is "".
+func readDockerfile(text, target string, buildArgs map[string]string) *dockerfile {
+	d := &dockerfile{buildArgs: buildArgs, named: map[string]*stage{},
+		global: stage{args: map[string]string{}, env: map[string]string{}}}
 	d.last = &d.global
 	for _, line := range instructions(text) {
 		keyword := strings.Fields(line)[0]
+		if strings.EqualFold(keyword, "FROM") && d.named[strings.ToLower(target)] != nil {
+			break
+		}
 		d.apply(strings.ToUpper(keyword), strings.TrimSpace(line[len(keyword):]))
 	}
 	return d
@@ -89,7 +96,7 @@ func (d *dockerfile) apply(keyword, rest string) {
 	case "ARG":
 		for _, word := range s.words(rest) {
 			name, value, _ := strings.Cut(word, "=")
-			s.args[name] = cmp.Or(value, d.global.args[name])
+			s.args[name] = cmp.Or(d.buildArgs[name], value, d.global.args[name])
 		}
 	case "ENV":
 		words := s.words(rest)
@@ -116,6 +123,19 @@ func (d *dockerfile) apply(keyword, rest string) {
 		}
 	case "RUN":
 		d.readMounts(rest)
+	case "COPY":
+		for _, word := range s.words(rest) {
+			if source, ok := strings.CutPrefix(word, "--from="); ok {
+				d.noteImage(source)
+			}
+		}
+	}
+}
+
+// noteImage records the source of an instruction, unless that is an earlier stage.
+func (d *dockerfile) noteImage(source string) {
+	if source != "" && d.named[strings.ToLower(source)] == nil {
+		d.images = append(d.images, source)
 	}
 }
 
@@ -123,6 +143,7 @@ func (d *dockerfile) startStage(words []string) {
 	if len(words) == 0 {
 		return
 	}
+	d.noteImage(words[0])
 	d.last = &stage{base: words[0], args: map[string]string{}, env: map[string]string{}}
 	if parent := d.named[strings.ToLower(words[0])]; parent != nil {
 		*d.last = *parent
@@ -141,6 +162,7 @@ func (d *dockerfile) readMounts(run string) {
 		}
 		mount := strings.TrimPrefix(strings.ReplaceAll(word, `"`, ""), "--mount=")
 		o := environment(strings.Split(mount, ","))
+		d.noteImage(o["from"])
 		d.ssh = d.ssh || o["type"] == "ssh"
 		id := cmp.Or(o["id"], path.Base(cmp.Or(o["target"], o["dst"], o["destination"])))
 		if o["type"] == "secret" && !slices.Contains(d.secrets, id) {

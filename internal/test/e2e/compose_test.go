@@ -181,3 +181,15 @@ func TestProjectsAreClosedToEachOther(t *testing.T) {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
 }
+
+func TestBuildGetsTheBaseOfThisRun(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
+	sh := withCompose(t)
+	dir, project := writeProject(t, "base", "base")
+	got := sh(t, dir, underEither+underCube+string(project.Comment))
+	if diff := cmp.Diff(string(project.Files[0].Data), got); diff != "" {
+		t.Errorf("(-want +got)\n%s", diff)
+	}
+}
