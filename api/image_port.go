@@ -37,8 +37,8 @@ func (p Port) imageName() string { return fmt.Sprint(p.To, "/", cmp.Or(p.Protoco
 func (t *Task) ImageExposes(p Port) bool { return slices.Contains(t.ImagePorts, p.imageName()) }
 
 // AddImagePorts gives a task a port for each of its ImagePorts on which the job's other tasks can't reach it yet. Only
-// they may use such a port. It isn't checked, because the program may not open it.
-func (j *Job) AddImagePorts(t *Task) {
+// they and the callers may use such a port. It isn't checked, because the program may not open it.
+func (j *Job) AddImagePorts(t *Task, callers ...string) {
 	if NetworkModeOf(t.Config) != "" {
 		return
 	}
@@ -51,7 +51,7 @@ func (j *Job) AddImagePorts(t *Task) {
 		if _, taken := t.Port(p.Label); taken {
 			p.Label += "-image"
 		}
-		p.Allow = AllowList{}
+		p.Allow = append(AllowList{}, callers...).canonical()
 		p.NoCheck = !p.UDP()
 		t.Ports = append(slices.Clip(t.Ports), p)
 	}

@@ -142,6 +142,18 @@ func (j *Job) Task(name string) *Task {
 // the volumes reads AutoVolumes, and all other code asks here.
 func (j *Job) IsCompose() bool { return j.AutoVolumes }
 
+// MetaProjectJob is the key in Job.Meta by which the job of a scheduled service names that of its Compose project.
+const MetaProjectJob = "compose_job"
+
+// ProjectJob returns the job of the Compose project in which j is a scheduled service, or "". Its runs and consoles
+// have the same. j may be nil.
+func (j *Job) ProjectJob() string {
+	if j == nil || !j.IsCompose() || CheckName(j.Meta[MetaProjectJob]) != nil {
+		return ""
+	}
+	return QualifiedName(j.Namespace(), j.Meta[MetaProjectJob])
+}
+
 // Slots returns the maximum number of instances of t: its CountOf, or MaxTaskInstances if the job runs on every node.
 func (j *Job) Slots(t *Task) int {
 	if j.Type.EveryNode() {

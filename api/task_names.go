@@ -14,17 +14,26 @@ const MaxTaskAliases = 16
 // HostLabel returns the DNS label that a task's name or alias stands for. Compose allows capitals and underscores.
 func HostLabel(name string) string { return strings.ReplaceAll(strings.ToLower(name), "_", "-") }
 
-// TaskCalled returns the task that has a DNS label as its name or as one of its Aliases, or nil.
+// TaskCalled returns the task that has a DNS label as its name or as one of its aliases, or nil.
 func (j *Job) TaskCalled(label string) *Task {
 	if t := j.Task(label); t != nil {
 		return t
 	}
 	for _, t := range j.Tasks {
-		if slices.ContainsFunc(t.Aliases, func(alias string) bool { return HostLabel(alias) == label }) {
+		if slices.ContainsFunc(t.allAliases(), func(alias string) bool { return HostLabel(alias) == label }) {
 			return t
 		}
 	}
 	return nil
+}
+
+// allAliases returns the task's Aliases, and those on its networks.
+func (t *Task) allAliases() []string {
+	aliases := slices.Clip(t.Aliases)
+	for _, n := range t.Networks {
+		aliases = append(aliases, n.Aliases...)
+	}
+	return aliases
 }
 
 func (j *Job) validateAliases(t *Task) error {
@@ -102,11 +111,7 @@ func holdsHost(variable string, hasPort bool) bool {
 func (j *Job) tasksByLabel() map[string]*Task {
 	byLabel := map[string]*Task{}
 	for _, t := range j.Tasks {
-		names := slices.Concat([]string{t.Name}, t.Aliases)
-		for _, n := range t.Networks {
-			names = append(names, n.Aliases...)
-		}
-		for _, name := range names {
+		for _, name := range slices.Concat([]string{t.Name}, t.allAliases()) {
 			byLabel[HostLabel(name)] = t
 		}
 	}

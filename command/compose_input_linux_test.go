@@ -186,3 +186,26 @@ func TestCommandsFindTheDirectorysJob(t *testing.T) {
 		count("blog", "worker", 2)
 	})
 }
+
+func TestScheduledServiceKeepsToItsOwnJob(t *testing.T) {
+	withCluster(t, 0, func(u user) {
+		d := seedDir{u, u.t.TempDir()}
+		d.write("compose.yaml", "{name: shop, services: {a: {image: a}, daily: {image: a, x-cube: {schedule: '@daily'}}}}")
+		u.t.Chdir(d.dir)
+		u.runs(0, fakeTask("shop-daily"), "-detach")
+		u.runs(0, fakeTask("shop-search"), "-detach")
+		u.types(1, "run", "-detach")
+		u.complains(`would become job "shop-daily"`)
+		u.types(0, "stop", "-purge", "shop-daily")
+		u.types(0, "run", "-detach")
+
+		u.types(0, "stop", "daily")
+		if !u.job("shop-daily").Job.Stopped || u.job("shop").Job.Stopped {
+			u.t.Error("want the service's name to stop only its schedule")
+		}
+		u.types(0, "stop", "-yes")
+		if u.job("shop-search").Job.Stopped {
+			u.t.Error("stopping the project has stopped a job with a similar name")
+		}
+	})
+}

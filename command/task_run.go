@@ -69,6 +69,9 @@ $ cube task run -var version=1.28 web.hcl`,
 			if err != nil {
 				return err
 			}
+			if err := project.StopRemovedServices(ctx, cluster, &o, registered); err != nil {
+				return err
+			}
 			if err := followRun(ctx, s, cluster, &o, registered, prunes); err != nil || o.Detach {
 				return err
 			}

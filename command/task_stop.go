@@ -49,23 +49,40 @@ some instances did not stop in time.` + submit.InProjectHelp +
 			if task != "" && !isOnlyTask(ctx, cluster, name, task) {
 				return stopTask(ctx, s, cluster, o, name, task)
 			}
-			eval, err := cli.Write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.EvaluationView, error) {
-				return cluster.StopJob(ctx, name, o.Request(), w)
-			})
+			scheduled, err := submit.ScheduledServices(ctx, cluster, name)
 			if err != nil {
 				return cli.Failed(err, "stopping %q", name)
 			}
-			if o.Detach {
-				if eval.ID == "" {
-					fmt.Fprintf(s.Stderr, "Job %q is already stopped\n", name)
-					return nil
-				}
-				fmt.Fprintln(s.Stdout, eval.ID)
-				return nil
-			}
-			return wait.ForJobStop(ctx, s, cluster, o, eval.ID, name)
+			return stopJobs(ctx, s, cluster, o, append([]string{name}, scheduled...))
 		},
 	}
+}
+
+// stopJobs asks for all stops before it waits for the first, so that Ctrl-C leaves none out.
+func stopJobs(ctx context.Context, s *cli.Session, cluster api.Cluster, o wait.StopFlags, names []string) error {
+	evaluations := make([]string, len(names))
+	for i, name := range names {
+		eval, err := cli.Write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.EvaluationView, error) {
+			return cluster.StopJob(ctx, name, o.Request(), w)
+		})
+		if err != nil {
+			return cli.Failed(err, "stopping %q", name)
+		}
+		evaluations[i] = eval.ID
+	}
+	for i, name := range names {
+		switch {
+		case !o.Detach:
+			if err := wait.ForJobStop(ctx, s, cluster, o, evaluations[i], name); err != nil {
+				return err
+			}
+		case evaluations[i] == "":
+			fmt.Fprintf(s.Stderr, "Job %q is already stopped\n", name)
+		default:
+			fmt.Fprintln(s.Stdout, evaluations[i])
+		}
+	}
+	return nil
 }
 
 // isOnlyTask reports whether a task is the same as its job, as with a task block at the top of a file.

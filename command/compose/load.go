@@ -160,6 +160,9 @@ func Load(ctx context.Context, o Options) (*Project, error) {
 	if err != nil {
 		return nil, refs.explain(err)
 	}
+	if err := l.enableScheduled(ctx, p, start, refs); err != nil {
+		return nil, refs.explain(err)
+	}
 	kept, err := l.keepDeployed(p)
 	if err != nil {
 		return nil, err

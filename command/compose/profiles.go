@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"context"
 	"maps"
 	"slices"
 
@@ -9,6 +10,24 @@ import (
 	"cube/api"
 	"cube/jobspec/convert"
 )
+
+// enableScheduled adds the scheduled services whose profile is off, which only keeps Compose from starting them.
+func (l *load) enableScheduled(ctx context.Context, p *types.Project, start []types.ConfigFile,
+	refs *references) error {
+	l.Profiles = nil
+	for name, s := range p.DisabledServices {
+		if convert.HasSchedule(s) {
+			p.Services[name] = s
+			delete(p.DisabledServices, name)
+			l.Profiles = slices.Concat(l.Profiles, p.Profiles, s.Profiles)
+		}
+	}
+	if l.Profiles == nil {
+		return nil
+	}
+	_, err := l.run(ctx, start, refs) // compose-go only checks the services whose profile is on.
+	return err
+}
 
 // keepDeployed adds the services whose profile is off, but was on in an earlier run, because Compose leaves those
 // alone. It returns the ones that are running. A service that isn't running is only added if it has volumes or other

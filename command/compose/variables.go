@@ -114,8 +114,10 @@ func substitutionError(text string, lookup template.Mapping) error {
 func (v *variables) addHooks(h hooks) {
 	h.add(v.hideText, `services.*.environment.* services.*.labels.* services.*.build.args.* configs.*.content
 		services.*.command.[] services.*.entrypoint.[] services.*.healthcheck.test services.*.healthcheck.test.[]
-		services.*.x-cube.backups.*.command.[] services.*.x-cube.routes.[].request_headers.*`)
-	h.add(v.hideCommand, "services.*.command services.*.entrypoint")
+		services.*.x-cube.backups.*.command.[] services.*.x-cube.routes.[].request_headers.*
+		services.*.x-cube.release.[] services.*.x-cube.release.command.[]`)
+	h.add(v.hideCommand, `services.*.command services.*.entrypoint
+		services.*.x-cube.release services.*.x-cube.release.command`)
 }
 
 func (v *variables) hideText(plain string) (any, error) {

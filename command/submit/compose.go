@@ -33,6 +33,7 @@ type composeCluster struct {
 	current   *api.Job          // nil if the job is new
 	volumes   []*api.VolumeView // only for a new job
 	added     []diskMount       // the project's mounts that its job lacks
+	namesakes []*api.Job        // the jobs that have the names of its scheduled services' jobs
 	neighbors []*api.Job        // the other services in the namespace; only if they can be in the way
 }
 
@@ -135,8 +136,12 @@ func (p *Project) readCompose(ctx context.Context) (api.Submission, error) {
 	p.inputs.Files.secret = loaded.SecretFiles
 	p.compose = &composeInput{project: loaded, job: job, origin: originOf(ctx, p.s, loaded.Dir)}
 	p.s.ExplainWith(p.compose)
-	return api.Submission{Source: string(job.HCL), FileName: loaded.MainFile, Variables: job.Variables}, nil
+	return api.Submission{Source: string(job.HCL), FileName: loaded.MainFile, Variables: job.Variables,
+		Set: p.compose.set()}, nil
 }
+
+// set is the api.Submission.Set of the project's jobs. By it, the servers find a scheduled service that was removed.
+func (c *composeInput) set() string { return "Compose project " + convert.JobName(c.project.Name) }
 
 // readCluster asks the servers for all that checkJobs needs.
 func (c *composeInput) readCluster(ctx context.Context, cluster api.Cluster,
@@ -154,6 +159,15 @@ func (c *composeInput) readCluster(ctx context.Context, cluster api.Cluster,
 			return found, err
 		}
 	}
+	for _, name := range c.job.Scheduled {
+		status, err := cli.JobIfAny(ctx, cluster, api.ResolveName(sub.Namespace, name))
+		if err != nil {
+			return found, err
+		}
+		if status != nil {
+			found.namesakes = append(found.namesakes, status.Job)
+		}
+	}
 	found.added = addedMounts(sub, found.current)
 	nothingNew := found.current != nil && len(found.added) == 0
 	if nothingNew && !c.job.MayShare() {
@@ -169,6 +183,11 @@ func (c *composeInput) checkJobs(ctx context.Context, s *cli.Session) error {
 	if c.cluster.current != nil {
 		if err := c.job.CheckCurrent(c.cluster.current); err != nil {
 			return err
+		}
+	}
+	for _, j := range c.cluster.namesakes {
+		if j.ProjectJob() != c.cluster.name && !j.Stopped {
+			return api.Errorf(api.CodeConflict, "a scheduled service would become job %q, which doesn't come from this project. To keep that job, rename the service. To replace it, first run 'cube task stop %[1]s'", j.Name)
 		}
 	}
 	if err := c.checkOrigin(s); err != nil {

@@ -96,6 +96,9 @@ func (f *finder) find(ctx context.Context) (Target, error) {
 		return Target{own, p.composeDir != ""}, nil
 	}
 	deployed, _ := f.deployed(ctx, p) // Another project's job has none of this one's services.
+	if scheduled := f.scheduledService(ctx, deployed); scheduled != "" && !isOwn {
+		return Target{scheduled, true}, nil
+	}
 	if !isOwn {
 		elsewhere := func(j *api.Job) bool { return !f.s.InNamespace(j.Name) }
 		return f.findService(ctx, slices.DeleteFunc(deployed, elsewhere), name)
@@ -103,6 +106,20 @@ func (f *finder) find(ctx context.Context) (Target, error) {
 	task := taskName(f.typed)
 	both := func(j *api.Job) bool { return j.Name == own && len(j.Tasks) > 1 && j.Task(task) != nil }
 	return p.jobOrTask(own, task, slices.ContainsFunc(deployed, both), f.scope)
+}
+
+// scheduledService returns the job of the project's scheduled service that has the typed name, or "".
+func (f *finder) scheduledService(ctx context.Context, project []*api.Job) string {
+	for _, j := range project {
+		if !j.IsCompose() || j.Task(taskName(f.typed)) != nil {
+			continue
+		}
+		status, _ := f.job(ctx, convert.ScheduledJobName(j.Name, f.typed)) // The next lookup reports an error.
+		if status != nil && status.Job.ProjectJob() == j.Name {
+			return status.Job.Name
+		}
+	}
+	return ""
 }
 
 // job returns nil if there is no such job. Commands that read must also work without a leader.

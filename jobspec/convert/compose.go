@@ -39,6 +39,8 @@ type ComposeJob struct {
 	Tasks    map[string]string // by service
 	Volumes  map[string]string // the names that Compose gives the volumes in Docker, by their source in the task file
 	External map[string]bool   // the sources of the volumes that Compose would not create
+	// Scheduled has the names of the further jobs, one for each service with a schedule.
+	Scheduled []string
 	// Bases has the images of the project that each task's build uses. The task file can't say that.
 	Bases map[string][]BaseImage
 
@@ -67,6 +69,7 @@ type compose struct {
 	out       *ComposeJob
 	job       *node
 	services  []*service        // sorted by name
+	scheduled []*service        // those of them that have a schedule, and so a job of their own
 	variables map[int]string    // the names of the hidden values that are in use
 	owners    map[string]string // see claim
 	refusals  []string
@@ -90,8 +93,12 @@ func Compose(p *Project, o Options) (*ComposeJob, error) {
 	}
 	c.refuseKeys()
 	for _, name := range sortedKeys(p.Services) {
-		s := &service{compose: c, spec: p.Services[name], key: "services." + name}
-		s.task = c.job.block("task", c.claim("task", name, name, s.key), 0).named(s.key)
+		s := &service{compose: c, job: c.job, spec: p.Services[name], key: "services." + name}
+		if HasSchedule(s.spec) {
+			s.job = s.newScheduledJob()
+			c.scheduled = append(c.scheduled, s)
+		}
+		s.task = s.job.block("task", c.claim("task", name, name, s.key), 0).named(s.key)
 		c.out.Tasks[name] = s.task.label
 		c.services = append(c.services, s)
 	}
@@ -106,10 +113,17 @@ func Compose(p *Project, o Options) (*ComposeJob, error) {
 		c.writeNetworks()
 	}
 	for _, s := range c.services {
+		s.writeReleaseVolumes()
 		s.task.dropEmpty("config", "resources")
 	}
 	c.writeMeta()
 	c.draft.children = append(c.draft.children, c.job)
+	for _, s := range c.scheduled {
+		s.checkSchedule()
+		s.borrowVolumes()
+		c.draft.children = append(c.draft.children, s.job)
+		c.out.Scheduled = append(c.out.Scheduled, s.job.label)
+	}
 	return c.validate()
 }
 

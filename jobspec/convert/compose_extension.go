@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/hashicorp/hcl/v2/hclsyntax"
@@ -14,6 +15,8 @@ import (
 
 // extensionKey is the key for the settings that exist in Cube, but not in Compose.
 const extensionKey = "x-cube"
+
+const serviceKeys = "routes, backups, schedule, release, update, allow, database, scratch or multi_writer"
 
 const moveToService = "move it into the service that it is for"
 
@@ -42,7 +45,7 @@ func (s *service) writeExtension() {
 	extension, found := s.spec.Extensions[extensionKey]
 	settings, isMap := extension.(map[string]any)
 	if found && !isMap {
-		s.refuse(s.key+"."+extensionKey, "must be a map with routes, backups, allow, database, scratch or multi_writer")
+		s.refuse(s.key+"."+extensionKey, "must be a map with %s", serviceKeys)
 	}
 	for _, name := range sortedKeys(settings) {
 		key := s.key + "." + extensionKey + "." + name
@@ -57,6 +60,12 @@ func (s *service) writeExtension() {
 			}
 		case "backups":
 			s.readBackups(settings[name], key)
+		case "schedule":
+			s.writeSchedule(settings[name], key)
+		case "release":
+			s.writeRelease(settings[name], key)
+		case "update":
+			s.writeUpdate(settings[name], key)
 		case "allow":
 			var isList bool
 			s.allow, isList = api.OptionStrings(settings[name])
@@ -78,7 +87,7 @@ func (s *service) writeExtension() {
 		case "spread":
 			s.refuse(key, "it is for the whole project: put x-cube: {spread: true} at the top of the file")
 		default:
-			s.refuse(key, "unknown key: use routes, backups, allow, database, scratch or multi_writer")
+			s.refuse(key, "unknown key: use %s", serviceKeys)
 		}
 	}
 }
@@ -107,6 +116,56 @@ func (s *service) writeRoute(route any, key string) {
 		s.refuse(key, "store the password with 'cube secret set NAME', and use password_secret: NAME")
 	}
 	s.copySettings(b, settings)
+}
+
+func (s *service) writeUpdate(update any, key string) {
+	settings, isMap := update.(map[string]any)
+	if !isMap {
+		s.refuse(key, "must be a map, as in {auto_revert: true}")
+	}
+	s.copySettings(s.task.block("update", "", 0).named(key), settings)
+}
+
+// writeRelease writes the release step. Its command is like the service's own, so it keeps the entrypoint.
+func (s *service) writeRelease(release any, key string) {
+	settings, isMap := release.(map[string]any)
+	if !isMap {
+		settings = map[string]any{"command": release}
+	}
+	b := s.task.block("release", "", 0).named(key)
+	command, _ := api.OptionStrings(settings["command"]) // A line has been split while the project was loaded.
+	if len(command) == 0 {
+		s.refuse(key, "needs a command, as in {command: rails db:migrate}")
+	}
+	b.attr("args", s.expressionList(command), 0)
+	for _, name := range sortedKeys(settings) {
+		switch name {
+		case "command":
+		case "timeout":
+			b.attr(name, s.value(settings[name]), 0)
+		case "volumes":
+			s.releaseWrites = s.readPaths(settings[name], key+".volumes")
+		default:
+			s.refuse(key+"."+name, "unknown key: use command, timeout or volumes")
+		}
+	}
+}
+
+// writeReleaseVolumes names the volumes that the release step writes to. It also takes a volume's label in place of its
+// target, because the servers' advice has that.
+func (s *service) writeReleaseVolumes() {
+	for _, target := range s.releaseWrites {
+		mountsTarget := func(b *node) bool {
+			return b.key == "volume" && (b.text("destination") == target || b.label == target)
+		}
+		i := slices.IndexFunc(s.task.children, mountsTarget)
+		if i < 0 {
+			s.refuse(s.key+"."+extensionKey+".release.volumes",
+				"%s is not the target of a volume or a writable project directory: remove it", short(target))
+			continue
+		}
+		s.task.find("release").item("volumes", quote(s.task.children[i].label), 0)
+	}
 }
 
 func (s *service) readPaths(value any, key string) (clean []string) {

@@ -13,7 +13,7 @@ import (
 func RefusedKeys() map[tree.Path]string {
 	out := map[tree.Path]string{}
 	rows := []struct{ parent, keys, advice string }{
-		{"", "jobs", "put scheduled and manual jobs in a task file"},
+		{"", "jobs", "use a service with x-cube: {schedule: ...}"},
 		{"configs.*.", "template_driver", "use content, which can have variables"},
 		{"secrets.*.", "driver driver_opts template_driver", "use external: true and 'cube secret set'"},
 		{"networks.*.ipam.", "options config.[].aux_addresses config.[].ip_range", useExternalNetwork},

@@ -19,6 +19,9 @@ func (c *compose) writeNetworks() {
 	}
 	links := c.linkAliases()
 	for _, s := range c.services {
+		if HasSchedule(s.spec) {
+			continue
+		}
 		s.writeNetworkMode()
 		for _, name := range sortedKeys(s.spec.Networks) {
 			s.join(labels[name], cmp.Or(s.spec.Networks[name], &types.ServiceNetworkConfig{}), links[s.spec.Name])

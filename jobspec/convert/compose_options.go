@@ -52,7 +52,7 @@ func (s *service) writeOptions() {
 			s.set(c, name, "true", name)
 		}
 	}
-	if !s.spreads { // Otherwise, it is only an alias.
+	if !s.spreads && !HasSchedule(s.spec) { // Otherwise, it is at most an alias.
 		s.set(c, "container_name", quote(spec.ContainerName), "container_name")
 	}
 	s.set(c, "hostname", quote(spec.Hostname), "hostname")

@@ -141,33 +141,36 @@ func (p *portRange) onLoopback() bool {
 	return address.IsLoopback()
 }
 
-// writeAllow declares the ports that the cluster's names lead to, and opens them to the callers under x-cube.
+// writeAllow declares the ports that the cluster's names lead to, and opens them to the callers under x-cube and
+// to the scheduled services.
 func (s *service) writeAllow() {
 	key := s.key + "." + extensionKey + ".allow"
-	if len(s.allow) > 0 || s.spreads {
+	callers := slices.Concat(s.allow, s.scheduledCallers())
+	if len(callers) > 0 || s.spreads {
 		s.addClusterPorts()
 	}
-	if len(s.allow) == 0 {
+	if len(callers) == 0 {
 		return
 	}
-	if !slices.ContainsFunc(s.ports, func(p *portRange) bool { return !p.onLoopback() }) {
+	if len(s.allow) > 0 && !slices.ContainsFunc(s.ports, func(p *portRange) bool { return !p.onLoopback() }) {
 		s.refuse(key, "list the port that other jobs may use, as in expose: [5432]")
 	}
 	var entries []string
-	for _, entry := range s.allow {
+	for _, entry := range callers {
 		entries = append(entries, quote(entry))
 	}
 	for _, p := range s.ports {
 		switch {
 		case p.block.find("public") == nil && p.address == "":
 			p.block.attr("allow", list(entries), 0).named(key)
-		case !p.onLoopback(): // Everyone can reach it, so callers in other namespaces may also use its name.
+		case len(s.allow) > 0 && !p.onLoopback():
+			// Everyone can reach it, so callers in other namespaces may also use its name.
 			p.block.attr("allow", `["*"]`, 0)
 		}
 	}
 }
 
-// addClusterPorts adds the ports that the service exposes. If the project spreads, that includes the published ones.
+// addClusterPorts adds the ports that the service exposes. For its project, that includes the published ones.
 func (s *service) addClusterPorts() {
 	if s.spec.NetworkMode == "none" {
 		return
@@ -176,14 +179,14 @@ func (s *service) addClusterPorts() {
 		number, protocol, _ := strings.Cut(exposed, "/")
 		to, err := strconv.Atoi(number)
 		if err != nil {
-			s.refuse(s.key+".expose", "allow and spread need single ports, got %s", short(exposed))
+			s.refuse(s.key+".expose", "allow, spread and schedule need single ports, got %s", short(exposed))
 			continue
 		}
 		s.clusterPort(to, cmp.Or(protocol, "tcp"), s.key+".expose")
 	}
 	for _, p := range slices.Clone(s.ports) {
 		// With allow, the port would be opened to other jobs, which only expose should do.
-		if s.spreads && p.onLoopback() && len(s.allow) == 0 {
+		if p.onLoopback() && len(s.allow) == 0 {
 			s.clusterPort(p.to, p.protocol, s.key+".ports")
 		}
 	}

@@ -21,12 +21,15 @@ type service struct {
 	*compose
 	spec        types.ServiceConfig
 	key         string // such as services.web
+	job         *node  // the project's, unless the service has a schedule
 	task        *node
 	ports       []*portRange
 	hostPaths   []serviceMount // including those from volumes_from
 	backups     map[string]any // settings or a bool, by the path in the container
 	allow       []string       // the other jobs that may call it
 	multiWriter []string       // the targets that replicas may share
+
+	releaseWrites []string // the targets that the release step must write to
 }
 
 func (s *service) write() {
@@ -47,23 +50,30 @@ func (s *service) write() {
 	s.writeAllow()
 	s.writeResources()
 	s.writeRestart()
-	s.writeCheck()
 	s.writeOptions()
 	s.setMap(s.config(), "labels", s.spec.Labels, "labels")
 	s.writeSecretsAndConfigs()
+	if HasSchedule(s.spec) { // Nothing waits for a run's health, and a run only waits for its time.
+		return
+	}
+	s.writeCheck()
 	s.writeDependencies()
 
 	// On a Docker network, a second instance gets a new address, and a dependent such as nginx would keep the old one.
-	dependent := func(o *service) bool { return o.spec.DependsOn[s.spec.Name].Condition != "" }
+	dependent := func(o *service) bool { return o.spec.DependsOn[s.spec.Name].Condition != "" && !HasSchedule(o.spec) }
 	if !s.spreads && slices.ContainsFunc(s.services, dependent) {
 		s.stopFirst()
 	}
 }
 
-// stopFirst makes an update stop the old instance first. That is the default for a service without a route.
+// stopFirst makes an update stop the old instance first, unless x-cube sets the order. That is the default for a
+// service without a route.
 func (s *service) stopFirst() {
-	if s.task.find("route") != nil {
-		s.task.ensure("update", 0).attr("order", quote(api.OrderStopFirst), 0)
+	if s.task.find("route") == nil {
+		return
+	}
+	if update := s.task.ensure("update", 0); update.find("order") == nil {
+		update.attr("order", quote(api.OrderStopFirst), 0)
 	}
 }
 
@@ -93,6 +103,10 @@ func (s *service) writeRestart() {
 	if p := s.deploy().RestartPolicy; p != nil {
 		condition = cmp.Or(p.Condition, "any")
 		attempts = fmt.Sprint(*cmp.Or(p.MaxAttempts, new(uint64)))
+	}
+	if HasSchedule(s.spec) {
+		s.writeRetries(condition, attempts)
+		return
 	}
 	if slices.Contains([]string{"always", "unless-stopped", "any"}, condition) {
 		return
@@ -152,6 +166,9 @@ func (s *service) writeDependencies() {
 		if other == nil { // Its profile is off.
 			continue
 		}
+		if HasSchedule(other.spec) {
+			s.refuse(s.key+".depends_on", "%s only runs on its schedule, so nothing can wait for it: remove it", name)
+		}
 		b := s.add("depends_on", other.task.label, "depends_on")
 		if d.Condition != types.ServiceConditionHealthy {
 			b.attr("condition", quote(conditions[d.Condition]), 0)
@@ -180,8 +197,9 @@ func Idle(s types.ServiceConfig, image string) types.ServiceConfig {
 	idle.SetScale(0)
 	if settings, ok := s.Extensions[extensionKey].(map[string]any); ok {
 		settings = maps.Clone(settings)
-		delete(settings, "routes")
-		delete(settings, "allow")
+		for _, key := range []string{"routes", "allow", "release", "update"} {
+			delete(settings, key)
+		}
 		idle.Extensions = types.Extensions{extensionKey: settings}
 	}
 	return idle

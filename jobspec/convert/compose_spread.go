@@ -36,7 +36,11 @@ func (c *compose) writeSpread() {
 }
 
 func (c *compose) refuseSpread(key, what, fix string) {
-	c.refuse(key, "%s only works on one machine, but the project spreads: %s", what, fix)
+	why := "the project spreads"
+	if !c.spreads {
+		why = "a scheduled service may run on another"
+	}
+	c.refuse(key, "%s only works on one machine, but %s: %s", what, why, fix)
 }
 
 // writeAliases lists the names of the service that its task's name doesn't cover.
@@ -81,7 +85,9 @@ func (s *service) checkNetworksForSpread() {
 	}
 	for _, other := range s.services {
 		inCommon := func(name string) bool { return slices.Contains(sortedKeys(other.spec.Networks), name) }
-		unchecked := other.spec.Name > s.spec.Name && other.spec.NetworkMode == ""
+		checkedThere := s.spreads && other.spec.Name < s.spec.Name
+		bothScheduled := HasSchedule(s.spec) && HasSchedule(other.spec)
+		unchecked := !checkedThere && !bothScheduled && other.spec.NetworkMode == ""
 		if unchecked && !slices.ContainsFunc(sortedKeys(s.spec.Networks), inCommon) {
 			s.refuseSpread(s.key+".networks", "keeping "+s.spec.Name+" and "+other.spec.Name+" apart",
 				"give all services a network in common. Other projects stay locked out")

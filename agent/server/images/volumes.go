@@ -13,7 +13,7 @@ import (
 )
 
 // SettleVolumes reads the VOLUMEs of the jobs' images, and refuses those that a task doesn't declare. With
-// Job.AutoVolumes, it adds volumes for them instead, and the images' ports if the job spreads. It follows PinTags,
+// Job.AutoVolumes, it adds volumes for them instead, and the images' ports; see addFromImages. It follows PinTags,
 // modifies the jobs, and returns warnings.
 func (s *Service) SettleVolumes(ctx context.Context, jobs []*api.Job, built []api.BuiltImage,
 	p Purpose) (warnings []api.Problem, _ error) {
@@ -23,7 +23,7 @@ func (s *Service) SettleVolumes(ctx context.Context, jobs []*api.Job, built []ap
 	for _, j := range jobs {
 		current := cmp.Or(s.replica.Snapshot().Job(j.Name), &api.Job{})
 		if j.AutoVolumes {
-			added, err := addFromImages(j, current, p)
+			added, err := addFromImages(j, current, scheduledServices(j, jobs), p)
 			if err != nil {
 				return nil, err
 			}
@@ -102,9 +102,19 @@ func refuseTask(j *api.Job, t *api.Task, why string) error {
 		&api.FieldError{Path: []string{fmt.Sprintf("task %q", t.Name), "image"}, Err: errors.New(why)})
 }
 
-// addFromImages gives a volume to each undeclared VOLUME of a main container. If the job spreads, it also adds the
-// ports that the images EXPOSE.
-func addFromImages(j, current *api.Job, p Purpose) (warnings []api.Problem, _ error) {
+// scheduledServices returns the short names of the submitted jobs that are part of a Compose project.
+func scheduledServices(project *api.Job, jobs []*api.Job) (names []string) {
+	for _, j := range jobs {
+		if j.ProjectJob() == project.Name {
+			names = append(names, api.ShortName(j.Name))
+		}
+	}
+	return names
+}
+
+// addFromImages gives a volume to each undeclared VOLUME of a main container. If the job spreads, or has scheduled
+// services, it also adds the ports that the images EXPOSE.
+func addFromImages(j, current *api.Job, scheduled []string, p Purpose) (warnings []api.Problem, _ error) {
 	for _, t := range j.Tasks {
 		for _, path := range t.Undeclared(t.ImageVolumes) {
 			if near := t.Misplaced(path); near != nil {
@@ -117,8 +127,8 @@ func addFromImages(j, current *api.Job, p Purpose) (warnings []api.Problem, _ er
 			}
 			addVolume(j, t, path)
 		}
-		if !j.Together {
-			j.AddImagePorts(t)
+		if !j.Together || len(scheduled) > 0 {
+			j.AddImagePorts(t, scheduled...)
 		}
 	}
 	return warnings, j.Validate()

@@ -15,7 +15,7 @@ func TestAddedVolumesKeepClearOfDeclaredOnes(t *testing.T) {
 		task.Volumes = []api.VolumeRequest{declared}
 		j := &api.Job{Name: "shop", Type: api.JobService, Priority: api.DefaultPriority, Tasks: []*api.Task{task}}
 		j.Canonicalize()
-		_, err := addFromImages(j, &api.Job{}, ForSubmit)
+		_, err := addFromImages(j, &api.Job{}, nil, ForSubmit)
 		return j.Tasks[0], err
 	}
 	task, err := add(api.VolumeRequest{Name: "a", Source: "db-pg-data_shop", Destination: "/other"})

@@ -2,6 +2,7 @@
 package start
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -121,6 +122,7 @@ func (s *Starter) configure(r *launch.Request, t *api.Task, p launch.Placement) 
 		}
 	}
 	launch.ConfigureOneOff(cfg, r.Job, r.Console)
+	cfg.NamesOf = cmp.Or(r.Job.ProjectJob(), cfg.NamesOf)
 	cfg.ImageSource = s.ImageSource(r.Main.ID, r.Progress)
 	return cfg, nil
 }
