@@ -304,21 +304,22 @@ func (j *Job) ForSlot(slot uint32) *Job {
 // NewVolume announces a volume that a task will get.
 type NewVolume struct {
 	Name        string
-	Task        string
+	Task        string // "" if several tasks share it
 	PerInstance bool   `json:",omitempty"`
 	Seed        string `json:",omitempty"` // the local path that fills it
 	InTrash     bool   `json:",omitempty"` // a node's trash has an earlier volume of that name
 }
 
 func (v NewVolume) String() string {
+	user := cmp.Or(v.Task, "the tasks that share it")
 	if v.Seed != "" {
-		return fmt.Sprintf("Cube will create volume %s for %s from %s", v.Name, v.Task, v.Seed)
+		return fmt.Sprintf("Cube will create volume %s for %s from %s", v.Name, user, v.Seed)
 	}
 	if v.InTrash {
-		return fmt.Sprintf("Cube will create an empty volume %s for %s. Its earlier data is in the trash: to bring that back, run 'cube volume recover %[1]s'", v.Name, v.Task)
+		return fmt.Sprintf("Cube will create an empty volume %s for %s. Its earlier data is in the trash: to bring that back, run 'cube volume recover %[1]s'", v.Name, user)
 	}
 	if v.PerInstance {
-		return fmt.Sprintf("Cube will create an empty volume %s for each new instance of %s", v.Name, v.Task)
+		return fmt.Sprintf("Cube will create an empty volume %s for each new instance of %s", v.Name, user)
 	}
-	return fmt.Sprintf("Cube will create an empty volume %s for %s", v.Name, v.Task)
+	return fmt.Sprintf("Cube will create an empty volume %s for %s", v.Name, user)
 }

@@ -35,6 +35,14 @@ func RevertWarnings(current, target *api.Job) (found []api.Problem) {
 		if !t.KeepsData() || needsConsent {
 			continue
 		}
+		if volume := volumeOfSeveralWriters(target, t); volume != "" {
+			p := JobWarning(current.Name, fmt.Sprintf("the tasks that share volume %s go back to an earlier image", volume),
+				"It keeps what the newer code has written.")
+			if !slices.ContainsFunc(found, func(o api.Problem) bool { return o.Summary == p.Summary }) {
+				found = append(found, p)
+			}
+			continue
+		}
 		hint := "Its volumes keep what the newer code has written."
 		if now.Database == nil && !current.IsDatabase(t.Name) {
 			hint += " If it is a database, give it database = true (in a Compose file, x-cube: {database: true})."
@@ -43,6 +51,16 @@ func RevertWarnings(current, target *api.Job) (found []api.Problem) {
 			fmt.Sprintf("task %q has data, and goes back to image %s", t.Name, api.ShortImage(t.Image)), hint))
 	}
 	return found
+}
+
+// volumeOfSeveralWriters returns a volume that t writes to together with another task that has the same code, or "".
+func volumeOfSeveralWriters(j *api.Job, t *api.Task) string {
+	for other, r := range j.WrittenVolumes() {
+		if other != t && t.Writes(r.Source) && slices.Equal(other.Code(), t.Code()) {
+			return r.Source
+		}
+	}
+	return ""
 }
 
 func downgrade(l *api.Loss) string {

@@ -128,7 +128,7 @@ func logEnd(d *api.VolumeData) string {
 // DataLoss says in one line how much of a volume's data would be lost with its node.
 func DataLoss(d *api.VolumeData, now time.Time) string {
 	what := "volume " + d.Volume
-	if d.Instance != "" {
+	if d.Several && d.Instance != "" { // Otherwise the name is enough, and the instance may be one of many.
 		what += " of " + d.Instance
 	}
 	all, size := "all of its data", ""
@@ -256,9 +256,8 @@ func UnreachableDataProblem(d *api.VolumeData) api.Problem {
 	p := api.Problem{Kind: api.KindDataUnreachable, Job: d.Job, NodeID: d.NodeID,
 		Object: api.ProblemVolume, Name: d.Volume, Severity: api.SeverityError,
 		Summary: "Data of job " + d.Job + " is unreachable",
-		Reason: fmt.Sprintf("%s has its data in volume %s on %s, which Cube can't reach.", d.Instance, d.Volume,
-			d.NodeName),
-		Hint: LostMachineAdvice(d.LostNode) + "."}
+		Reason:  fmt.Sprintf("Volume %s is on %s, which Cube can't reach.", d.Volume, d.NodeName),
+		Hint:    LostMachineAdvice(d.LostNode) + "."}
 	if good := api.LastGoodBackup(d.Backups); good != nil {
 		p.Reason += " The last good backup is from " + formatMoment(good.LastGood) + logEnd(d) +
 			" The machine may still be taking writes."

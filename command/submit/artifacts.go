@@ -23,7 +23,7 @@ func (p *Project) packArtifacts(ctx context.Context, jobs []*api.Job) (images bu
 		key := fmt.Sprintln(j.RootNamespace(), source, a.KeepsModes(), inner)
 		b, done := packed[key]
 		if !done {
-			image := builtImage{namespace: j.RootNamespace(), task: t.Name, artifact: a.Name}
+			image := builtImage{namespace: j.RootNamespace(), artifact: a.Name}
 			root := files.repository(j.Source.FileName)
 			if a.KeepsModes() {
 				image.archive, b.SecretFiles, err = root.PackMount(ctx, source, inner)
@@ -132,7 +132,7 @@ func (i *builtImage) describe() (name, title string) {
 		return "seed/" + i.seed, "the files of volume " + i.seed
 	}
 	if i.artifact == "" {
-		return i.task, fmt.Sprintf("the image of %q", i.task)
+		return i.name, fmt.Sprintf("the image of %q", i.name)
 	}
 	name = "artifact/" + strings.ToLower(i.artifact)
 	if (api.ImageRef{Name: name}).Check() != nil {

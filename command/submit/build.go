@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -26,7 +27,7 @@ import (
 // builtImage is the result of a task's build block, or a packed artifact or seed.
 type builtImage struct {
 	namespace api.Root
-	task      string
+	name      string              // of a built image, in the store
 	artifact  string              // "" for a build block
 	seed      string              // the volume, for a seed
 	localID   string              // of a built image, in Docker
@@ -89,7 +90,7 @@ func (p *Project) buildImages(ctx context.Context, nodes api.Nodes,
 			err = checkPlatform(b.job, b.Build, i.archive.Architecture)
 		}
 		if err != nil {
-			return images, cmp.Or(interruption(ctx, s), cli.Failed(err, "building %q", b.name()))
+			return images, cmp.Or(interruption(ctx, s), cli.Failed(err, "building %s", b.title()))
 		}
 		sub.Built = append(sub.Built, api.BuiltImage{Job: b.job.Name, Task: b.Task, Digest: i.archive.Digest(),
 			Architecture: i.archive.Architecture, Volumes: i.archive.Volumes, Ports: i.archive.Ports})
@@ -138,11 +139,20 @@ type build struct {
 	root            *project.Root
 	secrets, env    []string // see buildSecrets
 	sharers         []string // the later tasks that have the same build block
+	imageName       string   // what messages and the store call the image
 	tag             string   // the image's name in the engine, once it is built
 	baseName        string   // the name under which later builds use the image, if any do
 }
 
 func (b *build) name() string { return cli.TaskPath(b.job.Name, b.Task) }
+
+// title is what messages call the build.
+func (b *build) title() string {
+	if len(b.sharers) == 0 {
+		return fmt.Sprintf("%q", b.name())
+	}
+	return fmt.Sprintf("%q for %s", b.imageName, brief.List(append([]string{b.name()}, b.sharers...), 4))
+}
 
 // sameAs reports whether both blocks give the same image, as those of an app and its worker do.
 func (b *build) sameAs(other *build) bool {
@@ -176,9 +186,23 @@ func (p *Project) prepareBuilds(ctx context.Context, jobs []*api.Job) (builds []
 	for n, b := range builds {
 		if same := slices.IndexFunc(builds[:n], b.sameAs); same >= 0 {
 			builds[same].sharers = append(builds[same].sharers, b.name())
+			builds[same].imageName = p.sharedImageName(builds[same])
 		}
 	}
 	return builds, nil
+}
+
+// sharedImageName names an image that several tasks run: as a Compose file does, or else after the job.
+func (p *Project) sharedImageName(b *build) string {
+	if p.isCompose() {
+		for service, task := range p.compose.job.Tasks {
+			name := path.Base(api.ImageRepository(p.compose.project.Services[service].Image))
+			if task == b.Task && (api.ImageRef{Name: name}).Check() == nil {
+				return name
+			}
+		}
+	}
+	return api.ShortName(b.job.Name)
 }
 
 // basesFirst puts each build after those whose results it uses, and tells those their names. bases is by task.
@@ -232,15 +256,17 @@ func prepareBuild(ctx context.Context, s *cli.Session, files *Files, j *api.Job,
 	if err != nil {
 		return nil, err
 	}
-	return &build{Build: b, job: j, dir: dir, dockerfile: dockerfile, root: root, secrets: secrets, env: env}, nil
+	return &build{Build: b, job: j, dir: dir, dockerfile: dockerfile, root: root, secrets: secrets, env: env,
+		imageName: b.Task}, nil
 }
 
 // buildImage runs a build, unless one of the earlier ones was the same, and exports its image.
 func (p *Project) buildImage(ctx context.Context, b *build, earlier []*build, pushTo api.Cluster,
 	exported builtImages) (builtImage, error) {
-	i := builtImage{namespace: b.job.RootNamespace(), task: b.Task}
+	i := builtImage{namespace: b.job.RootNamespace(), name: b.imageName}
 	if same := slices.IndexFunc(earlier, b.sameAs); same >= 0 {
 		b.tag = earlier[same].tag
+		i.name = earlier[same].imageName
 	} else if err := b.run(ctx, p.s, &p.inputs.Files); err != nil {
 		return i, err
 	}
@@ -316,11 +342,7 @@ func (b *build) follow(ctx context.Context, s *cli.Session, cmd *exec.Cmd) error
 	}
 	masked := newMaskingWriter(out, b.SensitiveArgs) // Docker prints each instruction with its arguments expanded.
 	cmd.Stdout, cmd.Stderr = masked, masked
-	title := fmt.Sprintf("Building %q", b.name())
-	if len(b.sharers) > 0 {
-		title += ", also for " + brief.List(b.sharers, 3)
-	}
-	end := s.Begin(ctx, title, true)
+	end := s.Begin(ctx, "Building "+b.title(), true)
 	err := cmd.Run()
 	masked.flush()
 	end()
@@ -417,7 +439,11 @@ func (p *Project) push(ctx context.Context, cluster api.Cluster, images builtIma
 	}
 	ctx, stop := s.Interrupt(ctx)
 	defer stop()
-	for _, i := range images {
+	for n, i := range images {
+		same := func(o builtImage) bool { return o.archive == i.archive && o.name == i.name }
+		if slices.ContainsFunc(images[:n], same) {
+			continue
+		}
 		if err := p.pushImage(ctx, cluster, i); err != nil {
 			return cmp.Or(interruption(ctx, p.s), err)
 		}

@@ -185,3 +185,22 @@ func TestLinkedVolumesMoveTogether(t *testing.T) {
 		o.says("volume move -to "+to+" uploads_shop", 0, "Moved volume uploads_shop", "Moved volume data_shop")
 	})
 }
+
+func TestSharedVolumeIsNotNamedAfterItsFirstService(t *testing.T) {
+	file := project("", `migrate: {image: "app:1", command: report, volumes: [uploads:/uploads]}`,
+		`web: {image: "app:1", restart: always, volumes: [uploads:/uploads]}`)
+	withDeployer(t, 1, func(o *deployer) {
+		o.says("run "+o.put("compose.yaml", file), 0, "volume uploads_shop for the tasks that share it")
+		o.says("run "+o.put("compose.yaml", strings.ReplaceAll(file, "app:1", "app:2")), 0)
+		if said := o.says("task revert shop", 0); strings.Count(said, "the tasks that share volume uploads_shop") != 1 {
+			o.fail("want one warning for the volume:\n%s", said)
+		}
+		o.pause(60)
+		o.cube("node drain -detach -force " + o.containers.instancesOf("web")[0].machine)
+		o.pause(60)
+		said := o.cube("status").out
+		if !strings.Contains(said, "stopped shop/web[0]") || strings.Contains(said, "migrate") {
+			o.fail("want a problem for web alone:\n%s", said)
+		}
+	})
+}

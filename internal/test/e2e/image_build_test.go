@@ -81,8 +81,8 @@ func TestEqualBuildBlocksBuildOnce(t *testing.T) {
 	m.host.sh(t, `cd %s; mkdir shop; printf 'FROM cube/hello:1\nARG A\nENV A=$A\n' >shop/Dockerfile`, m.projects)
 	out := m.run("shop", "  a: {build: ., command: '-listen :80'}\n  b: {build: ., command: '-listen :80'}\n"+
 		"  c: {build: {context: ., args: {A: other}}, command: '-listen :80'}\n",
-		`Building "shop/a"`, `Building "shop/c"`, "4 of 4 instances healthy")
-	if strings.Contains(out, `Building "shop/b"`) {
+		`Building "shop" for shop/a, shop/b`, `Building "shop/c"`, "4 of 4 instances healthy")
+	if strings.Count(out, `Building "`) != 2 {
 		t.Errorf("the same image was built twice:\n%s", out)
 	}
 }

@@ -22,7 +22,7 @@ func OutageProblems(p *api.Permissions, s *fsm.Snapshot, bindings []api.VolumeBi
 		switch {
 		case n == nil || n.Status == api.NodeDown:
 			d := s.VolumeData(b.NodeID, b.Volume)
-			d.Job, d.Instance = b.Job, b.Instance()
+			d.Job = b.Job
 			out = append(out, wording.UnreachableDataProblem(&d))
 			seen[b.VolumeID] = true
 		case stoppedByDrain(s, n, &b):
@@ -72,7 +72,11 @@ func stoppedByDrain(s *fsm.Snapshot, n *api.Node, b *api.VolumeBinding) bool {
 	if n.Drain == nil || !n.Ineligible {
 		return false
 	}
-	if s.Job(b.Job).Type != api.JobService || slices.Contains(n.MovingVolumes, b.Volume) {
+	j := s.Job(b.Job)
+	if j.Type != api.JobService || slices.Contains(n.MovingVolumes, b.Volume) {
+		return false
+	}
+	if s.Completed(j.Name, b.Task, j.Version, b.Slot) { // A migration has ended by itself.
 		return false
 	}
 	for row := range s.NodeRows(n.ID) {

@@ -396,11 +396,17 @@ func ToCreate(s *fsm.Snapshot, jobs ...*api.Job) (out []api.NewVolume) {
 		for _, t := range j.Tasks {
 			for i, r := range t.Volumes {
 				listed := slices.ContainsFunc(out, func(v api.NewVolume) bool { return v.Name == r.Source })
-				if !listed && (namer{s, j, nil}).isNewInAnySlot(t, i) {
-					perSlot := t.Count > 1 && t.ForSlot(1).Volumes[i].Slot > 0
-					out = append(out, api.NewVolume{Name: r.Source, Task: t.Name, Seed: j.SeedOf(r.Source).Source,
-						PerInstance: perSlot || j.Type.EveryNode(), InTrash: isInTrash(s, j, r.Source)})
+				if listed || !(namer{s, j, nil}).isNewInAnySlot(t, i) {
+					continue
 				}
+				perSlot := t.Count > 1 && t.ForSlot(1).Volumes[i].Slot > 0
+				v := api.NewVolume{Name: r.Source, Seed: j.SeedOf(r.Source).Source,
+					PerInstance: perSlot || j.Type.EveryNode(), InTrash: isInTrash(s, j, r.Source)}
+				shared := slices.ContainsFunc(j.Tasks, func(o *api.Task) bool { return o != t && o.Uses(r.Source) })
+				if !shared || v.PerInstance {
+					v.Task = t.Name
+				}
+				out = append(out, v)
 			}
 		}
 	}
