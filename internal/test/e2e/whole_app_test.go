@@ -30,12 +30,14 @@ func TestWholeApp(t *testing.T) {
 	a := newWholeApp(t)
 	a.shell("cube run")
 	a.upload()
+	a.runNightly()
 
 	t.Log("Let the project spread.")
 	a.addMachine()
 	a.addMachine()
 	a.announcesDowntime("sed -i '1i x-cube: {spread: true}' compose.yaml; cube run")
 	a.upload()
+	a.runNightly()
 	if workers := a.machinesOf("worker"); len(workers) != 2 || workers[0] == workers[1] {
 		t.Errorf("the workers run on %v, want two machines", workers)
 	}
@@ -54,6 +56,7 @@ func TestWholeApp(t *testing.T) {
 	if strings.Contains(out, "~ task") {
 		t.Errorf("the converted file has changed the job:\n%s", out)
 	}
+	a.shell("cube stop notes-nightly")
 	a.announcesDowntime("mv later/cube.hcl .; cube run")
 	a.upload()
 	if out := a.shell("cube task dispatch nightly; cube logs nightly"); !strings.Contains(out, "notes: 3") {
@@ -221,6 +224,17 @@ func (a *wholeApp) upload() {
 		}
 		return nil
 	})
+}
+
+// runNightly checks that the scheduled service has the project's database, queue and uploads.
+func (a *wholeApp) runNightly() {
+	a.t.Helper()
+	out := a.shell("cube task dispatch nightly; cube logs nightly")
+	for _, want := range []string{"notes: %d", "uploads: %d writable: True +PONG"} {
+		if want := fmt.Sprintf(want, a.uploads); !strings.Contains(out, want) {
+			a.t.Errorf("want %q from the nightly job, got:\n%s", want, out)
+		}
+	}
 }
 
 // withVisitors runs a script, and returns its output and the errors of the requests that failed meanwhile.
