@@ -116,7 +116,7 @@ func (t *backupTrial) startWithBucket(ctx context.Context, image, rclone string)
 	})
 	go t.store.Serve(listener) // Backups closes it.
 	serve := fmt.Sprintf(`mkdir -p s3/bucket
-		exec %q serve s3 s3 --addr 127.0.0.1:9001 --auth-key bench,bench-secret`, rclone)
+		exec %q serve s3 s3 --addr 127.0.0.1:9001 --dir-cache-time 5ms --auth-key bench,bench-secret`, rclone)
 	err = errors.Join(t.router.Daemon("rclone", serve), t.saveImage(ctx, image),
 		t.machines[0].Daemon("agent", soloScript))
 	if err != nil {
@@ -198,9 +198,11 @@ func (t *backupTrial) watchBackups(ctx context.Context, name string, window time
 func (t *backupTrial) measureHistory(ctx context.Context, window time.Duration) error {
 	backUp := `"$PROGRAM" volume backup now ` + t.volume + " >&2"
 	restore := `"$PROGRAM" volume backup rehearse ` + t.volume + " -- true >&2"
+	prune := fmt.Sprintf(`oldest=$("$PROGRAM" volume backup list %[1]s -t '{{range .Backups}} {{.ID}}{{end}}')
+		"$PROGRAM" volume backup expire %[1]s ${oldest##* } >&2`, t.volume) // as happens every hour
 	var took [2][2]time.Duration
 	for turn := range took {
-		history := fmt.Sprintf("for _ in $(seq %d); do %s; done", turn*keptAfterAMonth, backUp)
+		history := fmt.Sprintf("for _ in $(seq %d); do %s; done; %s", turn*keptAfterAMonth, backUp, prune)
 		if err := t.onServer(ctx, soloPrelude+history); err != nil {
 			return err
 		}
