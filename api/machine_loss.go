@@ -91,6 +91,7 @@ type DataAtRisk struct {
 	// AtMost is how many of the latest writes are in no good backup. It is zero if all data would be lost.
 	AtMost time.Duration `json:",omitempty"`
 	Dump   bool          `json:",omitempty"` // the backup has to be loaded by hand
+	Off    bool          `json:",omitempty"` // the backups have ended, so AtMost keeps growing
 	// StoreAtRisk is set if all of its backups are in stores that are, or may be, on the same machine.
 	StoreAtRisk bool       `json:",omitempty"`
 	Rehearsals  Rehearsals `json:",omitzero"`

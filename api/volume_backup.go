@@ -116,6 +116,8 @@ type VolumeBackupStatus struct {
 	To    string        // the store
 	Every time.Duration // 0 if no job asks for backups anymore
 	Since time.Time     // when backups were first asked for
+	// Off means that a job goes on using the volume, although its backups have ended.
+	Off bool `json:",omitempty"`
 	// Stopped is when the volume's job stopped, while its last backup is outstanding.
 	Stopped time.Time `json:",omitzero"`
 	// LastGood is the VolumeBackup.Time of the latest backup of this data, or zero if there is none.

@@ -137,13 +137,18 @@ func (s *VolumeBackupStatus) Has(f BackupFault, now time.Time) bool {
 	case BackupRolledBack:
 		return !s.Newer.IsZero()
 	case BackupDamaged:
-		return s.Damage != ""
+		return s.Damage != "" && !s.Off
 	case BackupFailed:
 		return s.Every > 0 && s.Error != ""
 	case BackupBehind:
 		return s.Every > 0 && s.Log != nil && s.Log.Error != ""
 	}
 	return s.Every > 0 && min(now.Sub(s.SafeUntil()), now.Sub(s.Since)) > 2*s.Every
+}
+
+// BackupsAreOff reports whether a volume once had backups, and is now used without them.
+func BackupsAreOff(stores []VolumeBackupStatus) bool {
+	return len(stores) > 0 && !slices.ContainsFunc(stores, func(s VolumeBackupStatus) bool { return !s.Off })
 }
 
 // WorstBackupFault returns the worst fault and a store that has it, or "" and nil if all is well.

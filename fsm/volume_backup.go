@@ -305,6 +305,7 @@ func (t *tables) VolumeBackups(nodeID, volume string) (out []api.VolumeBackupSta
 		if v.Writer.Job != "" && t.BacksUpByDefault(t.currentJob(v.Writer.Job).ForSlot(v.Writer.Slot), volume) {
 			status.NotContinuous = v.Database.Reason
 		}
+		status.Off = store.Every == 0 && t.isUsedByRunningJob(nodeID, volume)
 		status.WritersStopped = v.Rollback == RollbackConfirmed
 		out = append(out, status)
 	}
@@ -317,4 +318,11 @@ func (s *state) restoreBackedUpVolume(r *reader) {
 	if r.Err == nil {
 		s.volumes.backups.Set(v)
 	}
+}
+
+func (t *tables) isUsedByRunningJob(nodeID, volume string) bool {
+	return slices.ContainsFunc(t.VolumeBindingsOn(nodeID, volume), func(b api.VolumeBinding) bool {
+		j := t.currentJob(b.Job)
+		return j != nil && !j.Stopped && !b.Borrowed && !b.Use.Unused && j.ForSlot(b.Slot).Uses(volume)
+	})
 }

@@ -243,8 +243,8 @@ func (s *Snapshot) VolumeBindings(owner, volume string) iter.Seq[api.VolumeBindi
 }
 
 // VolumeBindingsOn returns the bindings of all jobs for the named volume on the given node.
-func (s *Snapshot) VolumeBindingsOn(node, volume string) []api.VolumeBinding {
-	return s.volumes.bindingsOnNode(node, volume)
+func (t *tables) VolumeBindingsOn(node, volume string) []api.VolumeBinding {
+	return t.volumes.bindingsOnNode(node, volume)
 }
 
 // AllVolumeBindings returns all bindings, ordered by job, volume and slot.

@@ -176,6 +176,10 @@ func dataLossLines(data []api.DataAtRisk, now time.Time) (lines []string) {
 			unprotected = append(unprotected, d.Volume)
 			continue
 		}
+		if d.Off {
+			lines = append(lines, d.Volume+" loses all writes since its backups were turned off.")
+			continue
+		}
 		line := d.Volume + " loses up to " + durationRoundedUp(d.AtMost) + " of writes"
 		if d.StoreAtRisk {
 			line += ", or everything if the backup store is on this machine"

@@ -212,7 +212,7 @@ func StartedEmptyProblem(d *api.VolumeData, at time.Time) api.Problem {
 	backups, hint := "It has no backups.", ""
 	if api.LastGoodBackup(d.Backups) != nil {
 		backups = "It has backups."
-		hint = fmt.Sprintf("To get the files back, choose one from 'cube volume backup list %s'. ", d.Arguments())
+		hint = fmt.Sprintf("To get the files back, choose an ID from before then in 'cube volume backup list %s', and run 'cube volume restore %[1]s ID'. ", d.Arguments())
 	}
 	return api.Problem{Kind: api.KindStartedEmpty, NodeID: d.NodeID,
 		Object: api.ProblemVolume, Name: d.Volume, Severity: api.SeverityWarning, Summary: "Volume started empty",

@@ -15,7 +15,7 @@ import (
 	"cube/internal/protocol/rpc"
 )
 
-var errEmpty = errors.New("the volume is empty: check that its disk is mounted, and that the task writes to it. If it needs no backups, set backup = false")
+var errEmpty = errors.New("the volume is empty: check that its disk is mounted, and that the task writes to it. If its files are gone, see 'cube volume backup list'. If it needs no backups, set backup = false")
 
 const (
 	// A pause copies this much in about a tenth of a second. restic takes larger changes while the writers run.

@@ -65,6 +65,8 @@ func TestEndingUnaskedBackupsNeedsConsent(t *testing.T) {
 		o.expect(0, o.runText(writingTask("app", "", ""))+" -accept-loss app_app")
 		o.pause(10)
 		o.expect(0, "volume status app_app", "= off")
+		o.expect(0, "volume list", " off ")
+		o.expect(0, "cluster status", "app_app loses all writes since its backups were turned off")
 	})
 }
 
@@ -119,10 +121,12 @@ func TestPostgresKeepsItsLogWithoutItsBlock(t *testing.T) {
 func TestPostgresMustBeAbleToStartWithItsSlot(t *testing.T) {
 	withOperator(t, 1, func(o *operator) {
 		db, minimal := o.apps[0], fakeDriver+"\n"+`args = ["-c", "wal_level=minimal"]`
-		o.consents = true
-		o.expect(1, o.rewritten(db, continuousBlock, "backup {}", fakeDriver, minimal), "would not start",
-			"First run the file without that argument")
-		o.must(o.rewritten(db, continuousBlock, "backup {}"))
+		said := o.cube(o.rewritten(db, continuousBlock, "backup {}", fakeDriver, minimal))
+		if want := "without that argument, with -accept-loss db-data_db"; !strings.Contains(said.err, want) {
+			o.fail("want the advice %q, got: %s", want, said.err)
+		}
+		o.expect(0, o.rewritten(db, continuousBlock, "backup {}")+" -accept-loss db-data_db")
+		o.pause(15)
 		o.expect(0, o.rewritten(db, fakeDriver, minimal))
 	}, variety{postgres: true}.apply)
 }

@@ -136,6 +136,9 @@ func checkDataLoss(f *Facts, found *findings) {
 		switch {
 		case d.Job == "", d.Unused && api.LastGoodBackup(d.Backups) != nil:
 			continue
+		case api.BackupsAreOff(d.Backups):
+			i = warning("Volume's backups are off", "If the node's disk fails, all writes since the last one are lost.",
+				"Remove backup = false from the volume, and run the file again.")
 		case current:
 			i = boundInstanceWarning("For automatic failover, have the database replicate its data.")
 		case api.LastGoodBackup(d.Backups) != nil:

@@ -264,6 +264,7 @@ func (f *lossForecast) riskOf(n *api.Node, d *api.VolumeData) api.DataAtRisk {
 		stores = d.Backups
 		risk.StoreAtRisk = api.LastGoodBackup(stores) != nil
 	}
+	risk.Off = api.BackupsAreOff(d.Backups)
 	risk.AtMost = api.WritesAtRisk(stores, f.now)
 	if good := api.LastGoodBackup(stores); good != nil {
 		risk.Dump = good.Dump
