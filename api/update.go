@@ -34,8 +34,10 @@ type Update struct {
 	Canary int
 	// AutoPromote promotes the deployment once all of the job's canaries are healthy.
 	AutoPromote bool
-	// AutoRevert reverts to the last stable version when the deployment fails.
+	// AutoRevert reverts to the last stable version when the deployment fails, and NoRevert doesn't. With neither, the
+	// job goes back if old instances still serve, and no task with data has started on the new version.
 	AutoRevert bool
+	NoRevert   bool `json:",omitempty"`
 	// IgnoreErrors lets a deployment continue although the task's routes fail more requests than before.
 	IgnoreErrors bool
 }
@@ -63,6 +65,7 @@ func (u Update) MarshalJSON() ([]byte, error) {
 		Canary           int           `json:",omitempty"`
 		AutoPromote      bool          `json:",omitempty"`
 		AutoRevert       bool          `json:",omitempty"`
+		NoRevert         bool          `json:",omitempty"`
 		IgnoreErrors     bool          `json:",omitempty"`
 	}(u)
 	defaults := DefaultUpdate()
@@ -108,7 +111,7 @@ func (t *Task) RollOut(kind JobType, replaced int, order string) string {
 	switch {
 	case kind != JobService:
 		return text // Only services have deployments, so deadlines don't apply to other job types.
-	case u.AutoRevert:
+	case u.AutoRevert, !u.NoRevert && order == OrderStartFirst && !t.KeepsData():
 		return text + ". If an instance is not healthy within " + brief.Duration(u.HealthyDeadline) + ", the job is rolled back"
 	}
 	return text + ". If an instance is not healthy within " + brief.Duration(u.HealthyDeadline) + ", the update stops"
@@ -140,6 +143,8 @@ func (u Update) validate() error {
 			brief.Duration(u.HealthyDeadline), brief.Duration(u.ProgressDeadline))
 	case u.Canary < 0 || u.Canary > MaxTaskInstances:
 		return outOfRange("canary", 0, MaxTaskInstances, u.Canary)
+	case u.AutoRevert && u.NoRevert:
+		return errorAt("auto_revert", "AutoRevert and NoRevert exclude each other")
 	case u.AutoPromote && u.Canary == 0:
 		return errorAt("auto_promote", "auto_promote requires canary")
 	}

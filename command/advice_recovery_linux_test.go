@@ -10,7 +10,10 @@ import (
 	"cube/internal/test/tier"
 )
 
-const hasPassword = `env = { P = secret("password") }`
+const (
+	hasPassword = `env = { P = secret("password") }`
+	staysFailed = `update { auto_revert = false }`
+)
 
 // The job is in a namespace, so the suggestions only work if they include it.
 func TestAdviceOnBrokenUpdate(t *testing.T) {
@@ -20,7 +23,7 @@ func TestAdviceOnBrokenUpdate(t *testing.T) {
 	} {
 		withCluster(t, 1, func(u user) {
 			u.runs(0, fakeTask("web"), "-namespace=shop")
-			u.runs(2, fakeTask("web", exits3), "-namespace=shop")
+			u.runs(2, fakeTask("web", exits3, staysFailed), "-namespace=shop")
 			if screen != nil {
 				u.comesToShow(words, screen...)
 			}
@@ -110,7 +113,7 @@ func TestStopOneTask(t *testing.T) {
 func TestUpdateDoesNotHideCrashLoop(t *testing.T) {
 	withCluster(t, 1, func(u user) {
 		u.runs(0, fakeTask("web", "count = 3"))
-		u.runs(2, fakeTask("web", "count = 3", exits3))
+		u.runs(2, fakeTask("web", "count = 3", exits3, staysFailed))
 		u.types(0, "task", "status", "web")
 		u.shows("= degraded", "restarting")
 		u.neverShows("pending")

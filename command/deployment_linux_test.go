@@ -62,7 +62,7 @@ func oldInstanceOutlivesFailedUpdates(u user) {
 		func() { u.types(0, "task", "revert", "web") },
 		func() { u.runs(0, good) },
 	} {
-		u.runs(0, fakeTask("web", `port "http" {}`, crashLoop), "-detach")
+		u.runs(0, fakeTask("web", `port "http" {}`, crashLoop, staysFailed), "-detach")
 		u.comesToShow(fmt.Sprint("version ", 2*i+2), "status", "-t", first, "web")
 		u.idles(5 * time.Second) // The new instance crashes and restarts.
 		u.types(0, "deployment", "fail", "web")

@@ -314,7 +314,7 @@ func runFailedUpdate(u user) {
 	update := hclBlock("update", "auto_revert = false", `order = "stop-first"`)
 	u.runs(0, fakeTask("web", "count = 2", update))
 	u.runs(2, fakeTask("web", "count = 2", update, crashLoop), "-timeout=1m")
-	u.shows("]: exit code 1", "Still running an older version: 1 instance", "\nTo roll back: cube task revert web 1\n")
+	u.shows("]: exit code 1", "Still running an older version: 1 instance", "\nTo roll back: cube task revert web 2\n")
 	if text := u.stdout.String(); strings.Contains(text[strings.LastIndex(text, "==>"):], "stopped") {
 		u.t.Errorf("what has ended is no reason:\n%s", text)
 	}

@@ -15,7 +15,7 @@ import (
 // RevertsOnFailure reports whether the job has an active deployment whose failure would lead to a revert.
 func (s *Snapshot) RevertsOnFailure(name string) bool {
 	d := s.Deployment(name)
-	return d != nil && d.Status.Active() && s.jobs.get(name).revertsOnFailure()
+	return d != nil && d.Status.Active() && (s.jobs.get(name).revertsOnFailure() || s.revertsByDefault(d))
 }
 
 // revertsOnFailure reports whether a failed deployment of the current version should be reverted. A deployment caused
@@ -36,10 +36,14 @@ func (s *state) revertFailed(d *model.Deployment) {
 	if current.Stopped || current.Version != d.Version {
 		return
 	}
-	if !row.revertsOnFailure() {
+	asked := row.revertsOnFailure()
+	if !asked && !s.revertsByDefault(d) {
 		return
 	}
 	plan, obstacle := s.planAutoRevert(row, d)
+	if !asked && (obstacle != "" || slices.ContainsFunc(plan.Jobs, s.hasTouchedData)) {
+		return // Only the whole run goes back unasked.
+	}
 	d.Reason = reason.Join(d.Reason, obstacle, plan.notes(d.Job))
 	if obstacle == "" {
 		s.noteRolledBackSecrets(current, plan.Jobs[0].Target)
@@ -52,6 +56,9 @@ func (s *state) revertFailed(d *model.Deployment) {
 		why := d.Reason
 		if j.Current != current {
 			why = reason.RunFailed.New(d.Job)
+		}
+		if j.Current != current && s.fsmVersion >= 2 {
+			s.noteRolledBackSecrets(j.Current, j.Target)
 		}
 		j.Target.SubmittedBy = d.By
 		j.Target.Origin = reason.RolledBack.New(j.Target.Version, j.Current.Version, why)

@@ -82,13 +82,14 @@ func (s *state) reopenRestarted(j *job) {
 	}
 }
 
-// keepCompletionsOf prevents a revert from running a one-shot task again, such as one that resets a database. It
-// applies to the tasks that were taken out after the version target. The revert is j's current version, which must not
-// have been stored yet.
-func (j *job) keepCompletionsOf(target uint64) {
+// keepCompletionsOf prevents a revert from running a one-shot task again, such as one that resets a database. In
+// FSM version 1, and for a stopped job, it only applies to the tasks that were taken out after the version target. The
+// revert is j's current version, which must not have been stored yet.
+func (s *state) keepCompletionsOf(j *job, target uint64) {
 	v, from := &j.versions[0], j.version(target)
+	keepsAll := s.fsmVersion >= 2 && v.job.Type == api.JobService && !j.versions[1].job.Stopped
 	for i, t := range v.job.Tasks {
-		if t.MayEnd() && j.versions[1].count(v.handles[i]) == 0 {
+		if t.MayEnd() && (keepsAll || j.versions[1].count(v.handles[i]) == 0) {
 			v.lineages[i] = from.lineages[from.task(v.handles[i])]
 		}
 	}

@@ -102,7 +102,7 @@ func TestDeploymentActions(t *testing.T) {
 	c.deploy("v1")
 	ids := c.run("web", 2, "n1")
 	c.judge(model.StepSucceed, "")
-	d := c.deploy("v2", func(u *api.Update) { u.Canary = 1 })
+	d := c.deploy("v2", func(u *api.Update) { u.Canary, u.NoRevert = 1, true })
 	equal(t, "canaries", d.Tasks[0].Canaries, 1)
 	conflicts("only 0 of 1 canaries are healthy in task web", c.act(d.ID, api.DeploymentPromote))
 	p := c.plan("web", api.EvalComplete)

@@ -21,5 +21,6 @@ var migrations = stored.Format{
 		stored.Added[hold]("Running"),
 		stored.Added[api.VolumeRequest]("NoBackup"),
 		stored.Added[BackedUpVolume]("Database"),
+		stored.AddedOptional[api.Update]("NoRevert"),
 	},
 }

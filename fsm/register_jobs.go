@@ -216,7 +216,7 @@ func (s *state) registerJob(spec *api.Job, r registration) RegisteredJob {
 	}
 	next.versions = append([]version{s.newVersion(&accepted, before)}, next.versions...)
 	if r.cause == api.CauseRevert {
-		next.keepCompletionsOf(spec.Version)
+		s.keepCompletionsOf(next, spec.Version)
 	}
 	s.reopenRestarted(next)
 	s.dropVersions(next)

@@ -81,7 +81,7 @@ func (t *tables) PlanRevert(b *RevertJob) (*RevertPlan, error) {
 // undoRuns plans to revert a job to the version at pos. The plan includes the other jobs that were changed by the same
 // runs. If pos is past the oldest version, the run that created the job is undone too.
 func (t *tables) undoRuns(row *job, pos int, alone bool) *RevertPlan {
-	undone := row.changesSince(pos)
+	undone := t.changesSince(row, pos)
 	plan := &RevertPlan{Jobs: []RevertedJob{{Current: row.current(), Target: new(*undone.target)}},
 		Incomplete: !undone.complete}
 	retriesFailure := pos < len(row.versions) && t.neverWorked(undone.target)
@@ -140,13 +140,12 @@ func changeOf(v *api.Job) changeID {
 // undoneChanges is what a revert takes back of the job that it names. A restart is no change.
 type undoneChanges struct {
 	current, target *api.Job
-	// all lists the changes, newest first. runs is the same list without the changes of secrets. Jobs that only share a
-	// secret are not reverted together.
+	// all lists the changes, newest first. runs has those that take other jobs along; see isRun.
 	all, runs []changeID
 	complete  bool // no version between the two has been dropped
 }
 
-func (j *job) changesSince(pos int) undoneChanges {
+func (t *tables) changesSince(j *job, pos int) undoneChanges {
 	u := undoneChanges{current: j.current(), target: j.versions[min(pos, len(j.versions)-1)].job, complete: true}
 	for i, v := range j.versions[:pos] {
 		if v.job.IsRestart() {
@@ -154,11 +153,29 @@ func (j *job) changesSince(pos int) undoneChanges {
 		}
 		u.complete = u.complete && j.replacedVersion(i) != nil
 		u.all = append(u.all, changeOf(v.job))
-		if !reason.Has(v.job.Origin, reason.SecretChanged, reason.SecretsChanged) {
+		if t.isRun(v.job, j.replacedVersion(i)) {
 			u.runs = append(u.runs, changeOf(v.job))
 		}
 	}
 	return u
+}
+
+// isRun reports whether the jobs that have changed together with version v go back with it. They don't after a new
+// password for a database, because those that work need it. before is the version that v has replaced, or nil.
+func (t *tables) isRun(v, before *api.Job) bool {
+	if !reason.Has(v.Origin, reason.SecretChanged, reason.SecretsChanged) {
+		return true
+	}
+	if t.fsmVersion < 2 || before == nil {
+		return false
+	}
+	had := before.SecretVersions()
+	for name, version := range v.SecretVersions() {
+		if had[name] != version && t.isDataPassword(name) {
+			return false
+		}
+	}
+	return true
 }
 
 // replacedVersion returns the version that the one at pos has replaced, or nil if that is not kept.

@@ -387,8 +387,7 @@ func (t *tables) WithDataPasswords(earlier *api.Job) (_ *api.Job, kept []string)
 		if err != nil || versions[name] == t.secretVersionFor(earlier.Name, c) {
 			continue
 		}
-		needsIt := func(j *job) bool { return j.current() != nil && slices.Contains(j.current().DataPasswords, name) }
-		if slices.ContainsFunc(t.jobs.all(), needsIt) {
+		if t.isDataPassword(name) {
 			versions[name] = t.secretVersionFor(earlier.Name, c)
 			kept = append(kept, name)
 		}
@@ -397,4 +396,9 @@ func (t *tables) WithDataPasswords(earlier *api.Job) (_ *api.Job, kept []string)
 		return earlier, nil
 	}
 	return earlier.WithSecretVersions(versions), kept
+}
+
+func (t *tables) isDataPassword(secret string) bool {
+	needsIt := func(j *job) bool { return j.current() != nil && slices.Contains(j.current().DataPasswords, secret) }
+	return slices.ContainsFunc(t.jobs.all(), needsIt)
 }

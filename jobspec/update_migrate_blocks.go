@@ -11,7 +11,10 @@ func readUpdate(r *body, u *api.Update) {
 	r.duration("progress_deadline", &u.ProgressDeadline)
 	r.integer("canary", &u.Canary, 0, api.MaxTaskInstances)
 	r.boolean("auto_promote", &u.AutoPromote)
-	r.boolean("auto_revert", &u.AutoRevert)
+	if r.attr("auto_revert") != nil {
+		r.boolean("auto_revert", &u.AutoRevert)
+		u.NoRevert = !u.AutoRevert
+	}
 	r.boolean("ignore_errors", &u.IgnoreErrors)
 	if r.attr("healthy_deadline") == nil {
 		u.HealthyDeadline = max(u.HealthyDeadline, 2*u.MinHealthyTime)

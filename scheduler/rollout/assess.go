@@ -39,6 +39,8 @@ type Waits struct {
 	Outage  bool // an instance or a release step is not placed; see api.Explanation.Outage
 	// Evaluating is set while the scheduler has yet to look at the job. It may move an instance that awaits a login.
 	Evaluating bool
+	// Reverts reports whether a failure would lead to a revert. It may be nil.
+	Reverts func() bool
 	// Ahead returns the latest ProgressAt of an allocation and of those that start before it on its node. It may be
 	// nil.
 	Ahead func(api.ID) int64
@@ -61,7 +63,7 @@ type Waits struct {
 //
 // The deadlines don't run while only a node's outage holds the deployment up, for at most api.MaxDeploymentWait.
 //
-// With auto_revert, an instance that keeps crashing also fails it. Before all that, the release steps must succeed.
+// If it would be reverted, an instance that keeps crashing also fails it. First, the release steps must succeed.
 func Assess(d *model.Deployment, job *api.Job, rows iter.Seq[model.AllocationRow], now time.Time, w Waits) Outcome {
 	j := assessment{d: d, job: job, now: now, tasks: map[string]*count{}, ahead: w.Ahead}
 	j.evaluating = w.Evaluating
@@ -93,7 +95,7 @@ func Assess(d *model.Deployment, job *api.Job, rows iter.Seq[model.AllocationRow
 	for _, t := range job.Tasks {
 		j.tasks[t.Name].addDisconnected()
 	}
-	j.checkCrashes()
+	j.checkCrashes(w.Reverts)
 	j.checkDependencies()
 	j.checkEnded()
 	j.checkReleases(w.Runs)
@@ -383,15 +385,18 @@ func (j *assessment) blame(row *model.AllocationRow, why func(instance string) a
 	}
 }
 
-// maxCrashes is how often a new instance may exit before auto_revert gives up on it. By default, that takes 15 s plus
+// maxCrashes is how often a new instance may exit before a revert gives up on it. By default, that takes 15 s plus
 // the program's own time.
 const maxCrashes = 5
 
 // checkCrashes fails an update that can be reverted if a new instance keeps exiting. It leaves that to healthy_deadline
 // if the update also starts a task that the program may be waiting for.
-func (j *assessment) checkCrashes() {
+func (j *assessment) checkCrashes(reverts func() bool) {
 	for _, t := range j.job.Tasks {
-		if !t.Update.AutoRevert || j.d.Before == 0 || j.d.Automatic {
+		if j.d.Before == 0 || j.d.Automatic || len(j.tasks[t.Name].troubled) == 0 {
+			continue
+		}
+		if !t.Update.AutoRevert && (reverts == nil || !reverts()) {
 			continue
 		}
 		mayBeAwaited := func(other *api.Task) bool {

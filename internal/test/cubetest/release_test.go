@@ -40,6 +40,11 @@ job "shop" {
 }`, image)
 }
 
+// withoutRevert lets a file's deployment stay failed if its release step fails.
+func withoutRevert(file string) string {
+	return strings.Replace(file, "release {", "update { auto_revert = false }\nrelease {", 1)
+}
+
 // oneOffs follows the one-off jobs of one job. Simulated programs run until the test ends them.
 type oneOffs struct {
 	*Cluster
@@ -240,7 +245,7 @@ func TestReleaseStepAndSecrets(t *testing.T) {
 		c.runs("web", 2)
 		c.deployment(api.DeploymentSuccessful, "")
 
-		c.Submit(web("web:2"))
+		c.Submit(withoutRevert(web("web:2")))
 		c.exit(c.step(3), driver.Exit{Code: 1})
 		c.deployment(api.DeploymentFailed, "")
 		set("a", "2")
@@ -265,7 +270,7 @@ func TestReleaseStepAndSingleWriter(t *testing.T) {
 		c.exit(c.step(1), driver.Exit{})
 		c.deployment(api.DeploymentSuccessful, "")
 
-		c.Submit(app("app:2", ""))
+		c.Submit(withoutRevert(app("app:2", "")))
 		step := c.step(2)
 		if old := c.runs("app", 1); !step.Volumes[0].Reads() || step.NodeID != old[0].NodeID {
 			t.Errorf("the step has %+v on %s, want to read the instance's volume", step.Volumes, step.NodeName)
@@ -439,7 +444,7 @@ func TestReleaseStepAndCanaries(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c := oneOffs{New(t, 1, 1), "shop"}
 		release := func(image string, version uint64, code int) {
-			c.Submit(strings.Replace(shop(image), "release {", "update { canary = 1 }\nrelease {", 1))
+			c.Submit(strings.Replace(shop(image), "release {", "update {\ncanary = 1\nauto_revert = false\n}\nrelease {", 1))
 			c.exit(c.step(version), driver.Exit{Code: code})
 		}
 		c.NodesReady(1, 30*time.Second)

@@ -2,6 +2,7 @@ package cubetest
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,9 +17,7 @@ func servingFile(edit int, migration, web string) string {
 			driver = "fake"
 			env    = { EDIT = "%[1]d" }
 			config { %[2]s }
-			restart {
-				condition = "none"
-			}
+			restart { condition = "never" }
 		}
 		task "web" {
 			driver = "fake"
@@ -36,16 +35,16 @@ const (
 	staysFailed     = "update {\nauto_revert = false\nhealthy_deadline = \"30s\"\n%s\n}"
 )
 
-// runningVersions returns the versions of a task's instances that should run, and the node of the last one.
-func (o *operator) runningVersions(job, task string) (versions []uint64, node string) {
+// runningVersions returns the versions of a task's instances that should run.
+func (o *operator) runningVersions(job, task string) (versions []uint64) {
 	all, _, err := o.Up().JobAllocations(o.t.Context(), job, api.Query{})
 	o.Servers[0].check(err)
 	for _, a := range all {
 		if a.Task == task && a.Desired == api.DesiredRun && a.Phase == api.PhaseRunning {
-			versions, node = append(versions, a.Version), a.NodeName
+			versions = append(versions, a.JobVersion)
 		}
 	}
-	return versions, node
+	return versions
 }
 
 func TestDeadMachineGetsTheVersionThatServes(t *testing.T) {
@@ -58,29 +57,27 @@ func TestDeadMachineGetsTheVersionThatServes(t *testing.T) {
 		"no old instance has stayed": {servingFile(2, quickMigration, crashingWeb+stopsFirst)},
 	} {
 		for _, removed := range []bool{false, true} {
-			t.Run(fmt.Sprint(name, ", removed ", removed), func(t *testing.T) {
+			t.Run(fmt.Sprint(name, " ", removed), func(t *testing.T) {
 				withOperator(t, 1, func(o *operator) {
 					o.consents = true
 					o.must("stop db")
 					o.expect(0, o.runText(servingFile(1, quickMigration, update)))
-					_, home := o.runningVersions("shop", "web")
 					for _, file := range files {
 						o.expect(0, o.runText(file)+" -detach")
 						o.pause(60)
 					}
-					all, _, err := o.Up().JobAllocations(t.Context(), "shop", api.Query{})
+					all, _, err := o.Up().JobAllocations(o.t.Context(), "shop", api.Query{})
 					o.Servers[0].check(err)
-					for _, a := range all {
-						if a.Task == "web" && a.Desired == api.DesiredRun && !a.Phase.Terminal() {
-							home = a.NodeName
-						}
+					serves := func(a *api.Allocation) bool {
+						return a.Task == "web" && a.Desired == api.DesiredRun && !a.Phase.Terminal()
 					}
+					home := all[slices.IndexFunc(all, serves)].NodeName
 					o.lose(o.named(home))
 					if removed {
 						o.must("node recover " + home)
 					}
 					time.Sleep(time.Minute)
-					if versions, _ := o.runningVersions("shop", "web"); fmt.Sprint(versions) != "[1]" {
+					if versions := o.runningVersions("shop", "web"); fmt.Sprint(versions) != "[1]" {
 						o.fail("web runs the versions %v:\n%s", versions, o.cube("status shop").out)
 					}
 				})
@@ -99,6 +96,59 @@ func TestAdviceToRevertNamesTheVersionThatServes(t *testing.T) {
 		o.pause(60)
 		if status := o.cube("status").out; !strings.Contains(strings.Join(strings.Fields(status), " "), "revert shop 2'") {
 			o.fail("the status says:\n%s", status)
+		}
+	})
+}
+
+func TestFailedDeploymentGoesBackIfThatIsSafe(t *testing.T) {
+	const volume = "volume \"files\" {\ndestination = \"/files\"\naccess = \"multi-writer\"\n}\n"
+	const soon = `update { healthy_deadline = "30s" }`
+	const stopsFirst = "update {\nhealthy_deadline = \"30s\"\norder = \"stop-first\"\n}"
+	for name, c := range map[string]struct {
+		both, migration, web string
+		goesBack             bool
+	}{
+		"a crash":             {"", quickMigration, crashingWeb, true},
+		"a failed migration":  {volume, brokenMigration, "", true},
+		"no old instance":     {stopsFirst, quickMigration, crashingWeb, false},
+		"data has seen it":    {volume + soon + "\n", quickMigration, crashingWeb, false},
+		"the file says false": {fmt.Sprintf(staysFailed, "") + "\n", quickMigration, crashingWeb, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withOperator(t, 1, func(o *operator) {
+				o.expect(0, o.runText(servingFile(1, quickMigration, c.both)))
+				o.expect(0, o.runText(servingFile(2, c.migration, c.web+c.both))+" -detach")
+				o.pause(90)
+				status, _, err := o.Up().Job(o.t.Context(), "shop", api.Query{})
+				o.Servers[0].check(err)
+				want := map[bool]string{true: "3 successful", false: "2 failed"}[c.goesBack]
+				if got := fmt.Sprint(status.Job.Version, " ", status.Deployment.Status); got != want {
+					o.fail("the deployment is %q, want %q", got, want)
+				}
+				ranAgain := func(a *api.Allocation) bool { return a.Task == "migrate" && a.JobVersion == 3 }
+				if slices.ContainsFunc(status.Allocations, ranAgain) {
+					o.fail("the revert has run the migration again")
+				}
+			})
+		})
+	}
+}
+
+func TestJobsOfOneSecretGoBackTogether(t *testing.T) {
+	withOperator(t, 1, func(o *operator) {
+		set := func(value string) {
+			_, err := o.Up().SetSecret(o.t.Context(), "key", []byte(value), api.WriteMeta{})
+			o.Servers[0].check(err)
+		}
+		set("good")
+		const uses = `env = { KEY = secret("key") }`
+		o.expect(0, o.runText(fakeTask("api", uses)+"\n"+fakeTask("worker", uses)))
+		o.pause(10)
+		set("typo")
+		o.cube("deployment fail api")
+		o.pause(30)
+		if history := o.cube("task history worker").out; !strings.Contains(history, "rolled back to version 1") {
+			o.fail("worker has stayed:\n%s", history)
 		}
 	})
 }

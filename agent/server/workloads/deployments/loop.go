@@ -164,6 +164,7 @@ func evaluateDeployment(s *fsm.Snapshot, row *model.Deployment, now time.Time) (
 func Assess(s *fsm.Snapshot, d *model.Deployment, now time.Time) rollout.Outcome {
 	w := rollout.Waits{Runs: s.OneOffs(d.Job), Outage: unplacedByOutage(s, d.Job), Ahead: s.ProgressAhead}
 	w.Completed = s.Completed
+	w.Reverts = func() bool { return s.RevertsOnFailure(d.Job) }
 	if e := s.Open(d.Job); e != nil {
 		w.Evaluating = e.Status == api.EvalPending
 	}
