@@ -1,17 +1,47 @@
 package api
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
 
-// DataImage is the image that has last worked on a task's data.
+// DataImage is the image that has last worked on the data of a task, or of one of its sidecars.
 type DataImage struct {
 	Image   string
 	Version uint64 // of the job, when the task first became healthy with the image
+}
+
+// ContainerName is the entry in Job.Databases and Job.DataImages for a task's sidecar, or with "" for the task itself.
+func ContainerName(task, sidecar string) string { return strings.TrimSuffix(task+"/"+sidecar, "/") }
+
+// DataContainers returns "" if the task keeps data, followed by the sidecars that write to it with their own image.
+func (t *Task) DataContainers() (names []string) {
+	if !t.KeepsData() {
+		return nil
+	}
+	names = append(names, "")
+	for _, p := range t.Parts {
+		if p.Kind == KindSidecar && p.ImageIn(t) != t.Image && p.AsTask(t).KeepsData() {
+			names = append(names, p.Name)
+		}
+	}
+	return names
+}
+
+// LastDataChange returns the latest version in which another image has begun to work on a task's data, or 0.
+func (j *Job) LastDataChange(t *Task) (version uint64) {
+	for _, sidecar := range t.DataContainers() {
+		version = max(version, j.DataImages[ContainerName(t.Name, sidecar)].Version)
+	}
+	return version
 }
 
 // Downgrade is a database that an earlier version would take off the image that has worked on its data.
 type Downgrade struct {
 	Earlier *Task
 	Current *Task  // nil if the job no longer has it; it may have another name
+	Sidecar string // "" if the database is the main container
 	Image   string // see DataImage
 }
 
@@ -19,22 +49,19 @@ type Downgrade struct {
 func (j *Job) Downgrades(earlier *Job) (found []Downgrade) {
 	for _, t := range earlier.Tasks {
 		now := j.successorOf(earlier, t)
-		name := t.Name
-		if now != nil {
-			name = now.Name
-		}
-		isDatabase := j.IsDatabase(name) || earlier.IsDatabase(t.Name)
-		if now != nil { // Today's file can correct what an earlier version was taken for.
-			isDatabase = now.isDatabase(isDatabase)
-		}
-		if !isDatabase || !t.KeepsData() {
-			continue
-		}
-		if now != nil && SameImage(now.Image, t.Image) {
-			continue
-		}
-		if had, ran := j.DataImages[name]; ran && !SameImage(had.Image, t.Image) {
-			found = append(found, Downgrade{Earlier: t, Current: now, Image: had.Image})
+		for _, sidecar := range t.DataContainers() {
+			name := ContainerName(cmp.Or(now, t).Name, sidecar)
+			isDatabase := j.IsDatabase(name) || earlier.IsDatabase(ContainerName(t.Name, sidecar))
+			if now != nil { // Today's file can correct what an earlier version was taken for.
+				isDatabase = now.isDatabase(isDatabase)
+			}
+			image, is := t.Container(sidecar).Image, now.Container(sidecar)
+			if !isDatabase || (is != nil && SameImage(is.Image, image)) {
+				continue
+			}
+			if had, ran := j.DataImages[name]; ran && !SameImage(had.Image, image) {
+				found = append(found, Downgrade{Earlier: t, Current: now, Sidecar: sidecar, Image: had.Image})
+			}
 		}
 	}
 	return found

@@ -107,11 +107,13 @@ type Job struct {
 	// DataPasswords lists the secrets that were the passwords of the job's databases when it was submitted. No revert
 	// takes their values back.
 	DataPasswords []string `json:",omitempty"`
-	// Databases lists the tasks that were taken for databases when the job was submitted. See MarkDatabases.
+	// Databases lists the tasks and sidecars that were taken for databases when the job was submitted. See
+	// MarkDatabases and ContainerName.
 	Databases []string `json:",omitempty"`
 	// Callees lists the tasks that other tasks seem to call while they serve a visitor; see FindCallees.
 	Callees []string `json:",omitempty"`
-	// DataImages has an entry for each task with data that has been healthy. Only the current version's is up to date.
+	// DataImages has an entry for each container with data that has been healthy. Only the current version's is up to
+	// date.
 	DataImages map[string]DataImage `json:",omitempty"`
 	// NoHost is set if this version's submitter lacked CapHost. In that case, the job can only use volumes
 	// created through the API, even if a node later configures a host volume with the same name. It also limits

@@ -3,6 +3,7 @@ package fsm
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"cube/api"
 )
@@ -14,20 +15,29 @@ func (s *state) noteDataImage(row *job, a *allocation) {
 		return
 	}
 	t := v.job.Task(s.names[a.task])
-	if t == nil || t.Image == "" || !t.KeepsData() {
+	if t == nil || t.Image == "" {
 		return
 	}
-	row = s.jobs.get(row.name)
-	if had := row.current().DataImages[t.Name]; had.Image == t.Image || had.Version > v.job.Version {
+	for _, sidecar := range t.DataContainers() {
+		if sidecar == "" || s.fsmVersion >= 2 {
+			image := api.DataImage{Image: t.Container(sidecar).Image, Version: v.job.Version}
+			s.setDataImage(s.jobs.get(row.name), api.ContainerName(t.Name, sidecar), image)
+		}
+	}
+}
+
+func (s *state) setDataImage(row *job, container string, image api.DataImage) {
+	if had := row.current().DataImages[container]; had.Image == image.Image || had.Version > image.Version {
 		return
 	}
 	next := *row.current()
 	next.DataImages = map[string]api.DataImage{}
 	maps.Copy(next.DataImages, row.current().DataImages)
-	maps.DeleteFunc(next.DataImages, func(task string, _ api.DataImage) bool {
+	maps.DeleteFunc(next.DataImages, func(name string, _ api.DataImage) bool {
+		task, _, _ := strings.Cut(name, "/")
 		hasTask := func(v version) bool { return v.job.Task(task) != nil }
 		return !slices.ContainsFunc(row.versions, hasTask)
 	})
-	next.DataImages[t.Name] = api.DataImage{Image: t.Image, Version: v.job.Version}
+	next.DataImages[container] = image
 	s.replaceVersion(row, 0, &next)
 }

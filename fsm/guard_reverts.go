@@ -26,7 +26,7 @@ func (c *comparison) downgrades(current, target *api.Job) {
 		trial := RevertedJob{Current: current, Target: new(*target)}
 		trial.keepDatabases()
 		c.Losses = append(c.Losses, api.Loss{Kind: api.LossDowngrade, Name: api.DowngradeConsent(current.Name),
-			Data: dataOfTask(target, d.Earlier), Image: d.Image, EarlierImage: d.Earlier.Image,
+			Data: dataOfTask(target, d.Earlier), Image: d.Image, EarlierImage: d.Earlier.Container(d.Sidecar).Image,
 			CanStay: len(current.Downgrades(trial.Target)) == 0})
 	}
 }

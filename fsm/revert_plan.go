@@ -287,6 +287,10 @@ func (j *RevertedJob) keepDatabases() {
 		if j.Current.Task(name) == nil || j.Current.AwaitedRelease(name) != "" {
 			continue
 		}
+		if d.Sidecar != "" {
+			j.keepSidecar(d)
+			continue
+		}
 		kept := *d.Current
 		// The current dependencies may name tasks that the earlier version lacks.
 		kept.DependsOn = d.Earlier.DependsOn
@@ -298,6 +302,23 @@ func (j *RevertedJob) keepDatabases() {
 		j.Target.NoHost = j.Target.NoHost || j.Current.NoHost
 		j.KeptDatabases = append(j.KeptDatabases, name)
 	}
+}
+
+// keepSidecar leaves a sidecar its current image, so that the app beside it can go back.
+func (j *RevertedJob) keepSidecar(d api.Downgrade) {
+	i := slices.Index(j.Target.Tasks, j.Target.Task(d.Earlier.Name))
+	task, now := new(*j.Target.Tasks[i]), d.Current.Part(d.Sidecar)
+	task.Parts = slices.Clone(task.Parts)
+	earlier := task.Part(d.Sidecar)
+	if now == nil || earlier == nil || task.Image == now.ImageIn(d.Current) {
+		return
+	}
+	earlier.Image, earlier.ImageVolumes = now.ImageIn(d.Current), now.ImageVolumes
+	j.Target.Tasks = slices.Clone(j.Target.Tasks)
+	j.Target.Tasks[i] = task
+	j.Target.Source = sourceWithTask(j.Target.Source, j.Current.Source, "")
+	j.Target.NoHost = j.Target.NoHost || j.Current.NoHost
+	j.KeptDatabases = append(j.KeptDatabases, api.ContainerName(task.Name, d.Sidecar))
 }
 
 // mayMix reports whether tasks from two versions would run the same way if they were put into one version. The mixed

@@ -52,11 +52,11 @@ func (c *reconciler) servingVersion(r *request, d *model.Deployment) *api.Job {
 	if j == nil || j.Stopped || j.Task(name) == nil || j.Slots(j.Task(name)) == 0 {
 		return nil
 	}
-	if had, ran := c.job.DataImages[name]; ran && had.Version > j.Version {
+	if changed := c.job.LastDataChange(r.task); changed > j.Version {
 		if r.task.Count > 1 {
 			return nil // Only the slots know whose data it has touched.
 		}
-		j = c.state.JobVersion(c.job.Name, had.Version)
+		j = c.state.JobVersion(c.job.Name, changed)
 	}
 	if j == nil || j.Task(name) == nil || (r.task.KeepsData() && !c.hasDataPasswords(j)) {
 		return nil

@@ -28,11 +28,11 @@ func RevertWarnings(current, target *api.Job) (found []api.Problem) {
 	downgrades := current.Downgrades(target)
 	for _, t := range target.Tasks {
 		now := current.Task(t.Name)
-		if now == nil || api.SameImage(now.Image, t.Image) {
+		if now == nil || !changesDataImage(now, t) {
 			continue
 		}
 		needsConsent := slices.ContainsFunc(downgrades, func(d api.Downgrade) bool { return d.Earlier == t })
-		if !t.KeepsData() || needsConsent {
+		if needsConsent {
 			continue
 		}
 		if volume := volumeOfSeveralWriters(target, t); volume != "" {
@@ -51,6 +51,14 @@ func RevertWarnings(current, target *api.Job) (found []api.Problem) {
 			fmt.Sprintf("task %q has data, and goes back to image %s", t.Name, api.ShortImage(t.Image)), hint))
 	}
 	return found
+}
+
+// changesDataImage reports whether any container that writes a task's data has another image in its earlier version.
+func changesDataImage(now, earlier *api.Task) bool {
+	return slices.ContainsFunc(earlier.DataContainers(), func(sidecar string) bool {
+		is := now.Container(sidecar)
+		return is != nil && !api.SameImage(is.Image, earlier.Container(sidecar).Image)
+	})
 }
 
 // volumeOfSeveralWriters returns a volume that t writes to together with another task that has the same code, or "".

@@ -67,6 +67,9 @@ func (s *Service) readVolumes(ctx context.Context, jobs []*api.Job, built []api.
 			return failures[i]
 		case r.part != "":
 			r.task.Part(r.part).ImageVolumes = facts[i].Volumes
+			if facts[i].Database && slices.Contains(r.task.DataContainers(), r.part) {
+				r.job.Databases = append(r.job.Databases, api.ContainerName(r.task.Name, r.part))
+			}
 		default:
 			r.task.ImageVolumes = facts[i].Volumes
 			r.task.ImagePorts = nil
@@ -115,7 +118,7 @@ func (r imageReader) changed() bool { return r.image != r.before.Image }
 // that the job doesn't lose a volume.
 func (r imageReader) assumedFacts() *api.ImageFacts {
 	current := cmp.Or(r.snapshot.Job(r.job.Name), &api.Job{})
-	facts := &api.ImageFacts{Database: current.IsDatabase(r.task.Name)}
+	facts := &api.ImageFacts{Database: current.IsDatabase(api.ContainerName(r.task.Name, r.part))}
 	if !r.changed() || r.job.AutoVolumes {
 		facts.Volumes = r.before.ImageVolumes
 		facts.Ports = r.before.ImagePorts

@@ -131,6 +131,24 @@ func TestRevertOfADatabaseNeedsConsent(t *testing.T) {
 	}
 }
 
+func TestRevertOfADatabaseInASidecarNeedsConsent(t *testing.T) {
+	withReverter(t, func(o *reverter) {
+		const sidecar = "sidecar \"sql\" {\nimage = %q\nvolumes = [\"data\"]\n}"
+		o.database = fmt.Sprintf(sidecar, "postgres:15")
+		o.run("", "own:1", "app:1")
+		o.database = fmt.Sprintf(sidecar, "postgres:17")
+		o.run("", "own:2", "app:2")
+		o.says("task revert shop", 1, "postgres:17", "postgres:15", "-accept-loss shop/downgrade")
+		o.says("task revert -keep-databases shop", 0, "the database shop/db/sql is not rolled back")
+		o.runs("own:1 app:1 app:1")
+		status, _, err := o.Up().Job(o.t.Context(), "shop", api.Query{})
+		o.Servers[0].check(err)
+		if image := status.Job.Task("db").Part("sql").Image; !strings.HasPrefix(image, "postgres:17") {
+			o.t.Errorf("the sidecar has %s", image)
+		}
+	})
+}
+
 func TestAutoRevertLeavesAnUpgradedDatabase(t *testing.T) {
 	withReverter(t, func(o *reverter) {
 		o.run("", "postgres:15", "app:1")
