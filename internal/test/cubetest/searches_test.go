@@ -95,8 +95,9 @@ func TestCarelessReleases(t *testing.T) {
 // machine, one that spreads, or a task file, and each run changes several things at once. Visitors keep coming, and
 // each request needs the database and the cache. It checks that:
 //
-//   - each run ends, and only fails if its migration does; if it is refused, Cube's advice gets it through;
-//   - requests only fail if the run or revert has announced downtime, and the plan has said the same;
+//   - each run ends, and only fails if its code does; if it is refused, Cube's advice gets it through;
+//   - requests only fail after a fault, or if the run or revert has announced downtime, as the plan has;
+//   - a version that has failed never starts again unasked, also after several failures and a dead machine;
 //   - an ordinary rolling update announces none;
 //   - the name of a task that is running resolves, even during announced downtime;
 //   - no container gets a volume that no run has announced;
@@ -106,6 +107,7 @@ func TestCarelessDeployments(t *testing.T) {
 	tier.Search(t, 500, func(t *testing.T, seed uint64) {
 		withDeployer(t, seed, func(o *deployer) {
 			o.deploy(randomApp(o.r))
+			o.losesMachines = true
 			for range deploymentsPerSeed {
 				o.deploy(o.app.changed(o.r))
 			}

@@ -298,6 +298,19 @@ func TestBrokenVersionNeverGetsAllVisitors(t *testing.T) {
 	}
 }
 
+func TestErrorsDoNotStopARevert(t *testing.T) {
+	withSite(t, 1, func(t *testing.T, s *site) {
+		s.deploy(4, 0, "", api.DeploymentSuccessful)
+		s.deploy(4, 50, "auto_revert = false", api.DeploymentFailed)
+		s.version++
+		s.errors[s.version].Store(90) // The failed version has damaged something that the old one needs too.
+		if _, err := s.Up().RevertJob(t.Context(), "web", api.RevertRequest{}, api.WriteMeta{}); err != nil {
+			t.Fatal(err)
+		}
+		s.ends(api.DeploymentSuccessful)
+	})
+}
+
 func TestNewLeaderStopsARollout(t *testing.T) {
 	withSite(t, 3, func(t *testing.T, s *site) {
 		s.submit(1, 50, "auto_revert = true")

@@ -169,6 +169,9 @@ func (d appDriver) Start(ctx context.Context, c *driver.Config,
 	if s.isReleaseStep() && strings.Contains(c.Image, "bad-migration") {
 		s.Options["exit_code"] = 1.0
 	}
+	if s.Task == "web" && !s.isReleaseStep() && strings.Contains(c.Image, "crashes") {
+		s.Options["run_for"], s.Options["exit_code"] = "1s", 1.0
+	}
 	h, at, err := d.Driver.Start(ctx, s.Config, progress)
 	if err != nil {
 		return h, at, err

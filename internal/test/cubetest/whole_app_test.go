@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"cube/api"
 	"cube/client/driver"
 	"cube/internal/lib/signal"
 	"cube/internal/test/memnet"
@@ -37,7 +38,7 @@ func TestRunWaitsForTheStepThatFreesAVolume(t *testing.T) {
 func TestDowntimeOfATaskThatOutlastedAFailedRun(t *testing.T) {
 	withDeployer(t, 1, func(o *deployer) {
 		o.deploy(wholeApp{form: byHand, code: 1, webs: 1, release: true, cache: true})
-		failing := wholeApp{form: byHand, code: 2, webs: 1, release: true, migrationFails: true}
+		failing := wholeApp{form: byHand, code: 2, webs: 1, release: true, migrationFails: true, staysFailed: true}
 		if s := o.cube("run " + o.put(failing.file())); s.code != 2 {
 			t.Fatalf("the run with a failing migration: %+v", s)
 		}
@@ -61,6 +62,8 @@ type deployer struct {
 	containers *appContainers
 	app        wholeApp // what the latest run has asked for
 	complete   bool     // that run has succeeded
+	// losesMachines lets a machine lose power during a run, or after one has failed.
+	losesMachines bool
 	// resolvedAt is when a request last found the names that it could expect. Only the visitors use it.
 	resolvedAt time.Time
 
@@ -71,11 +74,17 @@ type deployer struct {
 	mounted, announced map[string]bool
 	// kept has the tasks' counts while a run's release step may be running. It is nil at other times.
 	kept map[string]int
+	// failedVersions has the versions whose deployment has failed while another one served, and known the allocations
+	// that have started.
+	failedVersions map[uint64]bool
+	known          map[api.ID]bool
+	machineIsOff   bool
 }
 
 func withDeployer(t *testing.T, seed uint64, work func(*deployer)) {
 	memnet.Bubble(t, func(t *testing.T) {
-		o := &deployer{mounted: map[string]bool{}, announced: map[string]bool{}}
+		o := &deployer{mounted: map[string]bool{}, announced: map[string]bool{}, failedVersions: map[uint64]bool{},
+			known: map[api.ID]bool{}}
 		o.operator = &operator{Cluster: newCluster(t), dataModel: &dataModel{}, dir: t.TempDir(),
 			r: rand.New(rand.NewPCG(seed, 6)), extraPatience: 3 * time.Minute}
 		o.containers = &appContainers{check: o.noteStart}
@@ -109,6 +118,7 @@ func (o *deployer) noteStart(s started) {
 	o.tell("    %s starts %s/%s[%d] version %d", s.machine, s.Job, s.Task, s.Slot, s.Version)
 	o.seen.Lock()
 	defer o.seen.Unlock()
+	o.checkNoRevival(s)
 	for _, v := range s.Volumes {
 		if v.Source != "" {
 			o.mounted[v.Source] = true
@@ -122,7 +132,9 @@ func (o *deployer) visit(ctx context.Context) {
 		return
 	}
 	const settled = 4 * time.Second
-	if call, ok := errors.AsType[*callError](err); ok && call.err == errUnknownName {
+	o.seen.Lock()
+	defer o.seen.Unlock()
+	if call, ok := errors.AsType[*callError](err); ok && call.err == errUnknownName && !o.machineIsOff {
 		// On the job's own networks, a task has no name outside of them. It also loses its name when it is told to
 		// stop, a little before it does.
 		named := func(s started) bool { return len(s.JobNetworks.Joined) == 0 && time.Since(s.at) > settled }
@@ -134,8 +146,6 @@ func (o *deployer) visit(ctx context.Context) {
 	} else {
 		o.resolvedAt = time.Now()
 	}
-	o.seen.Lock()
-	defer o.seen.Unlock()
 	if o.failure == nil && err != nil {
 		o.failure = err
 		o.tell("    a request fails: %v", err)
@@ -181,8 +191,13 @@ func (o *deployer) deploy(next wholeApp) {
 	counts := o.counts()
 	o.watch(next, counts)
 	served := o.containers.visit(o.t.Context()) == nil
+	if o.losesMachines && o.r.IntN(6) == 0 {
+		o.deployWhileAMachineDies(path)
+		return
+	}
 	run := o.consenting("run " + path)
 	o.pause(5)
+	status := o.awaitDeployments()
 
 	notice := downtimeNotice.FindString(run.err)
 	if planned := downtimeNotice.FindString(plan.out); planned != notice {
@@ -196,8 +211,8 @@ func (o *deployer) deploy(next wholeApp) {
 	switch {
 	case o.complete:
 		o.checkResult()
-	case run.code == 2 && next.hasRelease() && next.migrationFails:
-		o.liveWithFailedRelease(counts)
+	case run.code == 2 && next.fails():
+		o.liveWithFailure(status, counts, served)
 	default:
 		o.fail("the run ends with code %d:\n%s%s%s", run.code, run.out, run.err, o.cube("status shop").out)
 	}
@@ -214,6 +229,7 @@ func (o *deployer) put(name, text string) string {
 // isOrdinaryUpdate reports whether a run only changes the app's own code and counts, and can always keep an instance.
 func isOrdinaryUpdate(a, b wholeApp) bool {
 	sameBase := a.form == b.form && a.dbEdit == b.dbEdit && a.cache == b.cache && a.uploads == b.uploads
+	sameBase = sameBase && !a.localPort && !b.localPort && (b.secondHost || !a.secondHost)
 	overlaps := a.uploads == "" || min(a.webs, b.webs) > 1
 	return sameBase && overlaps && !b.releaseUploads
 }
@@ -231,7 +247,7 @@ func (o *deployer) watch(next wholeApp, counts map[string]int) {
 	o.seen.Lock()
 	defer o.seen.Unlock()
 	o.failure = nil
-	if next.code != o.app.code { // Otherwise, the worker has nothing to wait for.
+	if next.code != o.app.code && next.hasRelease() { // Otherwise, the worker has nothing to wait for.
 		o.kept = counts
 	}
 	o.app = next
