@@ -94,6 +94,9 @@ func (c *appContainers) pick(ctx context.Context, name string, port func(api.Ser
 		return started{}, err
 	}
 	defer backend.Release()
+	if backend.Addr.Port() == 3000 { // The app's only static port is wholeApp.localPort.
+		return started{}, errors.New("that port only listens on 127.0.0.1")
+	}
 	found := c.running(func(s started) bool { return s.Key.Allocation == backend.ID })
 	if len(found) == 0 {
 		return started{}, errors.New("the instance has stopped")

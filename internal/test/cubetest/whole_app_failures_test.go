@@ -14,14 +14,17 @@ import (
 
 func TestDeadMachineRevivesNoBrokenRelease(t *testing.T) {
 	withDeployer(t, 1, func(o *deployer) {
-		app := wholeApp{form: composeSpread, code: 1, webs: 2, oneShot: true, staysFailed: true}
+		o.mustWork("node eligibility -disable n1")
+		app := wholeApp{form: composeSpread, code: 1, webs: 1, oneShot: true, staysFailed: true}
 		o.deploy(app)
 		app.code, app.crashes = 2, true
 		o.deploy(app)
 		app.newCode(true)
 		o.deploy(app)
-		for _, m := range o.Clients[1:] {
-			o.loseForAMinute(m, 0)
+		home := o.containers.instancesOf("web")[0].machine
+		o.loseForAMinute(o.Clients[slices.IndexFunc(o.Clients, func(m *Agent) bool { return m.Name == home })], 0)
+		if err := o.containers.visit(o.t.Context()); err != nil {
+			o.fail("a request fails: %v", err)
 		}
 	})
 }
