@@ -24,6 +24,8 @@ type Disruption struct {
 	Kind      DisruptionKind
 	Job, Task string
 	Site      string // a route or a port, such as "example.com/shop" or "port 8080"; "" if only other tasks call Task
+	Cause     Reason // "" if it isn't known
+	Remedy    Reason // the changes that together keep later updates from having this effect; "" if there are none
 }
 
 // DisruptionKind says what happens to a site, or to a task that others call.

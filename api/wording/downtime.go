@@ -9,40 +9,49 @@ import (
 	"cube/api/brief"
 )
 
-// maxDisruptions keeps the notice on one line. It applies to the sites and to each list of tasks.
+// maxDisruptions keeps the notice short. It applies to the sites, to the lists of tasks, and to each of those lists.
 const maxDisruptions = 3
 
-// Downtime says in one line what visitors will notice of a submission. It returns "" if that is nothing.
+// Downtime says in one line what visitors will notice of a submission, why, and what would avoid it. It returns "" if
+// they notice nothing.
 func Downtime(disruptions []api.Disruption) string {
-	var clauses, restart, end []string
+	if len(disruptions) == 0 {
+		return ""
+	}
+	var sites, calls []string
+	var groups []api.Disruption // of the tasks without a site, with only what they have in common
+	tasks := map[api.Disruption][]string{}
 	severalJobs := slices.ContainsFunc(disruptions, func(d api.Disruption) bool { return d.Job != disruptions[0].Job })
 	for _, d := range disruptions {
 		task := d.Task
 		if severalJobs && d.Task != api.ShortName(d.Job) {
 			task = d.Job + "/" + d.Task
 		}
-		switch {
-		case d.Site != "":
-			clauses = append(clauses, siteDowntime(d, task))
-		case d.Kind == api.DisruptionEnd:
-			end = append(end, task)
-		default:
-			restart = append(restart, task)
+		if d.Site != "" {
+			sites = append(sites, siteDowntime(d, task)+causeAndRemedy(d))
+			continue
+		}
+		d.Job, d.Task = "", ""
+		if tasks[d] == nil {
+			groups = append(groups, d)
+		}
+		tasks[d] = append(tasks[d], task)
+	}
+	if more := len(sites) - maxDisruptions; more > 0 {
+		sites = append(sites[:maxDisruptions], "likewise for "+count(more, "more site"))
+	}
+	var rest []string
+	for i, d := range groups {
+		if i < maxDisruptions {
+			calls = append(calls, callDowntime(d, tasks[d])+causeAndRemedy(d))
+		} else {
+			rest = append(rest, tasks[d]...)
 		}
 	}
-	if more := len(clauses) - maxDisruptions; more > 0 {
-		clauses = append(clauses[:maxDisruptions], "likewise for "+count(more, "more site"))
+	if len(rest) > 0 {
+		calls = append(calls, "likewise for "+brief.List(rest, maxDisruptions))
 	}
-	if len(restart) > 0 {
-		clauses = append(clauses, "requests that need "+brief.List(restart, maxDisruptions)+" fail during the restart")
-	}
-	if len(end) > 0 {
-		clauses = append(clauses, "requests that still need "+brief.List(end, maxDisruptions)+" fail once it has stopped")
-	}
-	if len(clauses) == 0 {
-		return ""
-	}
-	return "Expect downtime: " + strings.Join(clauses, "; ")
+	return "Expect downtime: " + strings.Join(append(sites, calls...), "; ")
 }
 
 func siteDowntime(d api.Disruption, task string) string {
@@ -53,6 +62,25 @@ func siteDowntime(d api.Disruption, task string) string {
 		return d.Site + " goes offline"
 	}
 	return fmt.Sprintf("%s is down while %s restarts", d.Site, task)
+}
+
+func callDowntime(d api.Disruption, tasks []string) string {
+	if d.Kind == api.DisruptionEnd {
+		return "requests that still need " + brief.List(tasks, maxDisruptions) + " fail once it has stopped"
+	}
+	return "requests that need " + brief.List(tasks, maxDisruptions) + " fail during the restart"
+}
+
+// causeAndRemedy promises nothing for the update that brings the remedy, because the old instances don't have it yet.
+func causeAndRemedy(d api.Disruption) string {
+	if d.Cause == "" {
+		return ""
+	}
+	text := ", because " + Reason(d.Cause)
+	if d.Remedy != "" {
+		text += " (to avoid this in later updates, " + strings.Join(reasonTexts(d.Remedy), ", and ") + ")"
+	}
+	return text
 }
 
 // DeadlockError is the refusal of a submission that could only wait for itself.

@@ -51,7 +51,7 @@ func partText(p reason.Part, depth int) string {
 // templates returns the texts that only need their placeholders filled in.
 func templates() []map[reason.Kind]string {
 	return []map[reason.Kind]string{instanceTexts, schedulerTexts, clusterTexts, certificateTexts, oneOffTexts,
-		rejectionTexts}
+		rejectionTexts, downtimeTexts}
 }
 
 // phrases returns the texts that depend on their arguments in other ways.
@@ -75,7 +75,7 @@ var formats = sync.OnceValue(func() map[reason.Code]func(arguments) string {
 	return all
 })
 
-// fill replaces the placeholders {1}, {2} and so on with the arguments.
+// fill replaces the placeholders {1}, {2} and so on with the arguments. Other braces stay, as in a YAML map.
 func fill(template string, args arguments) string {
 	var b strings.Builder
 	for {
@@ -85,7 +85,12 @@ func fill(template string, args arguments) string {
 			return b.String()
 		}
 		number, after, _ := strings.Cut(rest, "}")
-		n, _ := strconv.Atoi(number)
+		n, err := strconv.Atoi(number)
+		if err != nil {
+			b.WriteString("{")
+			template = rest
+			continue
+		}
 		b.WriteString(args.text(n))
 		template = after
 	}

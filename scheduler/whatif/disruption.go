@@ -29,7 +29,11 @@ func (u *rollingUpdate) disruptions(f *api.JobForecast) (found []api.Disruption)
 			found = append(found, api.Disruption{Kind: u.kindOf(f.Name, name), Job: f.Name, Task: name})
 		}
 	}
-	return append(found, u.leftoverDisruptions(old)...)
+	found = append(found, u.leftoverDisruptions(old)...)
+	for i := range found {
+		u.explain(&found[i])
+	}
+	return found
 }
 
 // leftoverDisruptions is like disruptions for the tasks that old has dropped, but that still run because its deployment
