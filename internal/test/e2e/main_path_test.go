@@ -144,25 +144,69 @@ func (g *guide) loseMachine(s section) {
 
 // TestUpgradePostgres takes the shop to production with version 17, follows the recipe to 18, and goes back.
 func TestUpgradePostgres(t *testing.T) {
-	g := newGuide(t, 1)
-	m1 := g.machines["m1"]
-	g.publish("postgres:17")
-	runs := func(image, orders string) {
-		t.Helper()
-		g.says(queryShop+"'SELECT version()'", "PostgreSQL "+m1.sh(t, "docker run --rm %s printenv PG_MAJOR", image))
-		g.await(visitShop, "Hello! Orders so far: "+orders)
-	}
-	for _, b := range blocks(readRepositoryFile(t, "website/docs/getting-started.md")) {
-		g.laptop.save(b)
-	}
+	g := newGuideWithPostgres17(t)
 	older := strings.NewReplacer("postgres:18", "postgres:17", "/var/lib/postgresql", "/var/lib/postgresql/data")
 	for _, s := range g.sections("production.md")[:4] { // The later ones add machines.
 		g.follow(section{s.title, older.Replace(s.text)})
 	}
-	runs("postgres:17", "1")
-	before := g.laptop.read("shop.hcl")
+	g.upgradePostgres("daily-tasks.md", "shop.hcl")
+}
 
-	for _, s := range g.sections("daily-tasks.md") {
+// TestUpgradePostgresInCompose is like TestUpgradePostgres, for the same shop as a Compose project.
+func TestUpgradePostgresInCompose(t *testing.T) {
+	g := newGuideWithPostgres17(t)
+	production := g.sections("production.md")
+	g.follow(production[0]) // the machine
+	g.follow(production[2]) // the store
+	g.laptop.file(`# compose.yaml
+name: shop
+services:
+  web:
+    build: .
+    deploy: {replicas: 2}
+    restart: always
+    environment: {DATABASE_URL: "postgres://postgres:pony@db/shop"}
+    depends_on: {db: {condition: service_healthy}}
+    x-cube:
+      routes: [{host: ` + shopHost + `, port: 8080}]
+      release: {command: python app.py migrate}
+  db:
+    image: postgres:17
+    volumes: [data:/var/lib/postgresql/data]
+    restart: always
+    environment: {POSTGRES_DB: shop, POSTGRES_PASSWORD: pony}
+    healthcheck: {test: pg_isready -h 127.0.0.1, interval: 1s, start_period: 1m}
+volumes:
+  data:
+`)
+	g.run("rm shop.hcl; cube run")
+	g.await(visitShop, "Hello! Orders so far: 0")
+	g.says(visitShop+" -d teapot", "Thank you.")
+	g.upgradePostgres("compose.md", "compose.yaml")
+}
+
+// newGuideWithPostgres17 returns a guide with one machine, and the shop's files on the laptop.
+func newGuideWithPostgres17(t *testing.T) *guide {
+	g := newGuide(t, 1)
+	g.publish("postgres:17")
+	for _, b := range blocks(readRepositoryFile(t, "website/docs/getting-started.md")) {
+		g.laptop.save(b)
+	}
+	return g
+}
+
+// upgradePostgres follows a page's recipe for a shop with one order, and then its way back.
+func (g *guide) upgradePostgres(page, file string) {
+	runs := func(image, orders string) {
+		g.t.Helper()
+		major := g.machines["m1"].sh(g.t, "docker run --rm %s printenv PG_MAJOR", image)
+		g.says(queryShop+"'SELECT version()'", "PostgreSQL "+major)
+		g.await(visitShop, "Hello! Orders so far: "+orders)
+	}
+	runs("postgres:17", "1")
+	before := g.laptop.read(file)
+
+	for _, s := range g.sections(page) {
 		if s.title == upgradeRecipe {
 			g.follow(s)
 		}
@@ -174,7 +218,7 @@ func TestUpgradePostgres(t *testing.T) {
 	g.await("cube status | grep -c Problems", "0")
 
 	g.laptop.file(before)
-	g.run("cube run -accept-loss data18_shop shop.hcl")
+	g.run("cube run -accept-loss data18_shop " + file)
 	runs("postgres:17", "1")
 }
 
