@@ -124,6 +124,16 @@ func (t *Task) Excludes(r VolumeRequest) bool {
 	})
 }
 
+// SharesWrites reports whether j may write to a volume with the given access mode while another job writes to it with
+// otherAccess. A Compose project and its scheduled services count as one job, so only they can share a volume with
+// AccessWriterPerTask.
+func (j *Job) SharesWrites(access string, other *Job, otherAccess string) bool {
+	if cmp.Or(j.ProjectJob(), j.Name) == cmp.Or(other.ProjectJob(), other.Name) {
+		return access != AccessSingleWriter && otherAccess != AccessSingleWriter
+	}
+	return access == AccessMultiWriter && otherAccess == AccessMultiWriter
+}
+
 func (r *VolumeRequest) sameSource(o VolumeRequest) bool { return r.Source == o.Source }
 
 // VolumeClaims returns one of a task's requests for each volume: the first that writes, or else the first.

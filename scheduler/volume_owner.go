@@ -50,12 +50,16 @@ func (r *request) loadForeignVolumes(volume string) {
 // sharesWith reports whether the task and the tasks that are bound to a volume all agree to share it. A purged job
 // can't agree, so at least one of those tasks must still exist, unless the volume is the host's.
 func (r *request) sharesWith(bound []api.VolumeBinding, onHost bool) bool {
-	shares := func(t *api.Task) bool {
-		return slices.ContainsFunc(t.Volumes, func(v api.VolumeRequest) bool {
-			return v.Source == bound[0].Volume && v.Access == api.AccessMultiWriter
-		})
+	accessOf := func(t *api.Task) string {
+		for _, v := range api.VolumeClaims(t.Volumes) {
+			if v.Source == bound[0].Volume && !v.Reads() {
+				return v.Access
+			}
+		}
+		return api.AccessSingleWriter // The task has left its data there, and agrees to nothing.
 	}
-	agreed := onHost
+	access := accessOf(r.task)
+	agreed := onHost && access == api.AccessMultiWriter
 	for _, b := range bound {
 		job := r.view.state.Job(b.Job)
 		if job == nil || job.Task(b.Task) == nil {
@@ -65,12 +69,12 @@ func (r *request) sharesWith(bound []api.VolumeBinding, onHost bool) bool {
 		if !t.Writes(b.Volume) && slices.Contains(job.BoundVolumes(t), b.Volume) {
 			continue // A task that only reads doesn't have to agree.
 		}
-		if !shares(t) {
+		if !r.job.SharesWrites(access, job, accessOf(t)) {
 			return false
 		}
 		agreed = true
 	}
-	return agreed && shares(r.task)
+	return agreed
 }
 
 // ownerAdvice explains how to adopt or avoid the data of a stopped or purged job. It returns "" if there is none.

@@ -122,28 +122,13 @@ func (s *service) borrowVolumes() {
 		}
 		b.attr("source", quote(source+"_"+owner.job.label), 0)
 		b.remove(map[*node]bool{b.find("seed"): true})
-		if b.find("read_only") == nil {
-			b.attr("access", quote(api.AccessMultiWriter), 0)
-			s.checkSecondWriter(source, owner, b.text("destination"))
+		// Backups follow a writer of the job that owns the volume, so without one, the run's files would get none.
+		if b.find("read_only") == nil && len(owner.writtenVolumes()[source]) == 0 {
+			s.refuse(s.key+".volumes", "a scheduled run can't be the only writer of %s while service %s mounts it: remove :ro in service %[2]s", b.text("destination"), owner.spec.Name)
 		}
 		if b.find("backup") != nil {
 			s.refuse(s.key+"."+extensionKey+".backups", "service %s also mounts the volume at %s: set its backups there",
 				owner.spec.Name, b.text("destination"))
-		}
-	}
-}
-
-// checkSecondWriter refuses to write to another job's volume, unless that job writes to it as a multi-writer. The
-// user must choose that mode, because it also lets the instances of one service overlap.
-func (s *service) checkSecondWriter(source string, owner *service, target string) {
-	const refusal = "a scheduled run would write to %s beside service %s: mount it with :ro, or if the programs are made for that, give %[2]s a writable mount and list it under x-cube: {multi_writer: [...]}"
-	if len(owner.writtenVolumes()[source]) == 0 {
-		s.refuse(s.key+".volumes", refusal, target, owner.spec.Name)
-	}
-	for _, o := range s.services {
-		alone := func(b *node) bool { return b.text("access") != api.AccessMultiWriter }
-		if o.job == owner.job && slices.ContainsFunc(o.writtenVolumes()[source], alone) {
-			s.refuse(s.key+".volumes", refusal, target, o.spec.Name)
 		}
 	}
 }

@@ -104,6 +104,92 @@ func TestOneShotServiceOutlastsRestartsAndScalingOfOthers(t *testing.T) {
 	})
 }
 
+// sharingShop returns a project in which web and the given services write to the uploads, without multi_writer.
+func sharingShop(top string, more ...string) string {
+	return project(top, append(more, `web: {image: "app:1", restart: always, volumes: [uploads:/uploads]}`)...)
+}
+
+func TestScheduledServiceWritesBesideAService(t *testing.T) {
+	for _, top := range []string{"", spreadKey} {
+		withDeployer(t, 1, func(o *deployer) {
+			o.says("run "+o.put("compose.yaml", sharingShop(top)), 0)
+			o.says("run "+o.put("compose.yaml", sharingShop(top, nightlyService("app:1"))), 0)
+			web := o.containers.instancesOf("web")[0]
+			run := o.runNightly("app:1")
+			if run.machine != web.machine || run.Volumes[0].Source != web.Volumes[0].Source || run.Volumes[0].ReadOnly {
+				o.fail("the run has %v on %s, but web has %v on %s", run.Volumes, run.machine, web.Volumes, web.machine)
+			}
+			if !web.alive() {
+				o.fail("web has stopped for the run")
+			}
+			o.says("run "+o.put("compose.yaml", sharingShop(top, nightlyService("app:2"))), 0)
+			o.runNightly("app:2")
+			o.says("restart shop/web", 0)
+			o.says("run "+o.put("compose.yaml", sharingShop(top)), 0)
+		})
+	}
+}
+
+func TestScheduledServicesShareAVolumeOfTheirOwn(t *testing.T) {
+	const weekly = `weekly: {image: "app:1", command: report, volumes: [uploads:/uploads], x-cube: {schedule: "@yearly"}}`
+	file := project("", `web: {image: "app:1", restart: always}`, nightlyService("app:1"), weekly)
+	withDeployer(t, 1, func(o *deployer) {
+		o.says("run "+o.put("compose.yaml", file), 0)
+		first := o.runNightly("app:1")
+		o.says("run "+o.put("compose.yaml", file), 0)
+		o.says("task dispatch shop-weekly", 0)
+		second := o.containers.startsOf("weekly")[0]
+		if first.machine != second.machine || first.Volumes[0].Source != second.Volumes[0].Source {
+			o.fail("one has %v on %s, the other %v on %s", first.Volumes, first.machine, second.Volumes, second.machine)
+		}
+	})
+}
+
+func TestRunsOfAScheduledServiceWriteInTurn(t *testing.T) {
+	nightly := strings.Replace(nightlyService("app:1"), "max_run_duration: 1h", "prohibit_overlap: false", 1)
+	withDeployer(t, 1, func(o *deployer) {
+		o.says("run "+o.put("compose.yaml", sharingShop("", nightly)), 0)
+		o.says("task dispatch -detach shop-nightly", 0)
+		o.pause(1)
+		o.says("task dispatch shop-nightly", 0)
+		runs := o.containers.startsOf("nightly")
+		if len(runs) != 2 {
+			o.t.Fatalf("%d runs have started, want 2", len(runs))
+		}
+		if gap := runs[1].at.Sub(runs[0].at); gap < migrationTime {
+			o.fail("the second run starts %s after the first, which takes %s", gap, migrationTime)
+		}
+	})
+}
+
+func TestOtherJobCannotWriteBesideAScheduledService(t *testing.T) {
+	const other = `job "blog-nightly" {
+  defaults = "compose"
+  meta { compose_job = "blog" }
+  task "intruder" {
+    image = "app:1"
+    volume "uploads" {
+      source      = "uploads_shop"
+      destination = "/uploads"
+      access      = %q
+    }
+  }
+}`
+	withDeployer(t, 1, func(o *deployer) {
+		o.says("run "+o.put("compose.yaml", sharingShop("", nightlyService("app:1"))), 0)
+		run := func(access string) string { return "run -detach " + o.put("../blog.hcl", fmt.Sprintf(other, access)) }
+		o.says(run(api.AccessWriterPerTask), 1, "writes to volume uploads_shop")
+		o.says(run(api.AccessMultiWriter), 1, "writes to volume uploads_shop")
+		o.says("stop shop", 0)
+		o.says(run(api.AccessWriterPerTask), 1, `belongs to job "shop"`)
+		o.says(run(api.AccessMultiWriter), 0) // The servers accept it, but the scheduler keeps it from the data.
+		o.pause(30)
+		if starts := o.containers.startsOf("intruder"); len(starts) > 0 {
+			o.fail("the other job has started with %v", starts[0].Volumes)
+		}
+	})
+}
+
 func TestScheduledServiceReadsAVolumeWithOneWriter(t *testing.T) {
 	const export = `nightly: {image: "app:1", command: report, volumes: ["data:/data:ro"], x-cube: {schedule: "@yearly"}}`
 	withDeployer(t, 1, func(o *deployer) {

@@ -247,17 +247,19 @@ func (v namer) checkSharing(r *api.VolumeRequest) error {
 	if r.Reads() {
 		return nil
 	}
-	alone := func(access string) bool { return access != api.AccessMultiWriter }
+	owner := v.state.OwnVolume(r.Source).Owner
+	ownerAgrees := false
 	for _, j := range v.neighbors() {
 		modes := writers(j, r.Source)
 		if len(modes) == 0 || j.Stopped {
 			continue
 		}
-		if slices.ContainsFunc(append(modes, r.Access), alone) {
+		if slices.ContainsFunc(modes, func(mode string) bool { return !v.job.SharesWrites(r.Access, j, mode) }) {
 			return api.Errorf(api.CodeConflict, `job %q: job %q writes to volume %s. To share it, set read_only = true, or set access = "multi-writer" in both jobs`, v.job.Name, j.Name, r.Declared)
 		}
+		ownerAgrees = ownerAgrees || j.Name == owner
 	}
-	if owner := v.state.OwnVolume(r.Source).Owner; owner != "" && alone(r.Access) {
+	if owner != "" && !ownerAgrees && r.Access != api.AccessMultiWriter {
 		return api.Errorf(api.CodeConflict, "job %q: volume %s belongs to job %q. To take it over, run 'cube volume handover %[2]s %[1]s'", v.job.Name, r.Source, owner)
 	}
 	return nil
