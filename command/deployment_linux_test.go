@@ -96,7 +96,7 @@ func tasksStopInOrder(u user) {
 func drainAfterFailedUpdate(u user) {
 	cart := func(lines ...string) string {
 		return fakeTask("cart", append(lines, "count = 3", noRestarts, "reschedule { attempts = 0 }",
-			"migrate { max_parallel = 3 }")...)
+			"migrate { max_parallel = 3 }", staysFailed)...)
 	}
 	u.types(0, "node", "eligibility", "-disable", "n2")
 	u.runs(0, cart())

@@ -62,8 +62,10 @@ func TestRunScreens(t *testing.T) {
 			u.idles(time.Minute)
 			run(2, "failed rollout", shop("4", crashLoop))
 			u.idles(time.Minute)
+			run(2, "failed rollout without a revert", shop("5", crashLoop, staysFailed))
+			u.idles(time.Minute)
 			time.AfterFunc(3*time.Second, u.interrupt)
-			run(0, "Ctrl-C", shop("5", `config { start_delay = "1m" }`))
+			run(0, "Ctrl-C", shop("6", `config { start_delay = "1m" }`))
 			goldenRun(t, fmt.Sprintf("run_screens_%d", columns), all.String())
 		})
 	}

@@ -74,7 +74,10 @@ func (m *runMonitor) nextStep(ctx context.Context, failing []*api.Allocation) st
 	if c := find(func(c *runCondition) bool { return c.readiness().Needs == api.DeploymentResume }); c != nil {
 		return "To resume the deployment, run: cube deployment resume " + c.hintName
 	}
-	if find(func(c *runCondition) bool { return len(show.FailedReleases(c.status, c.version)) > 0 }) != nil {
+	if c := find(func(c *runCondition) bool { return len(show.FailedReleases(c.status, c.version)) > 0 }); c != nil {
+		if c.status.Job.Version > c.version {
+			return "Fix the cause and run again"
+		}
 		return runAgain // The tasks that wait for it still have their old version.
 	}
 	if commands := m.revertCommands(ctx); len(commands) > 0 {

@@ -75,7 +75,7 @@ func (m *runMonitor) printInstances() {
 	var rows []row
 	for _, job := range cli.SortedKeys(m.jobs) {
 		status := m.jobs[job].status
-		if status == nil {
+		if status == nil || status.Job.Version > m.jobs[job].version { // Then the instances are about to change.
 			continue
 		}
 		for _, a := range status.Allocations {

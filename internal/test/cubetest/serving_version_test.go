@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"cube/api"
 )
@@ -76,7 +75,7 @@ func TestDeadMachineGetsTheVersionThatServes(t *testing.T) {
 					if removed {
 						o.must("node recover " + home)
 					}
-					time.Sleep(time.Minute)
+					o.pause(60)
 					if versions := o.runningVersions("shop", "web"); fmt.Sprint(versions) != "[1]" {
 						o.fail("web runs the versions %v:\n%s", versions, o.cube("status shop").out)
 					}
@@ -94,7 +93,8 @@ func TestAdviceToRevertNamesTheVersionThatServes(t *testing.T) {
 		}
 		o.expect(2, o.runText(servingFile(2, quickMigration, crashingWeb+update)), "cube task revert shop 2")
 		o.pause(60)
-		if status := o.cube("status").out; !strings.Contains(strings.Join(strings.Fields(status), " "), "revert shop 2'") {
+		status := strings.Join(strings.Fields(o.cube("status").out), " ")
+		if !strings.Contains(status, "revert shop 2'") {
 			o.fail("the status says:\n%s", status)
 		}
 	})
