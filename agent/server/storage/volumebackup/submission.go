@@ -50,7 +50,7 @@ func checkSlotsStay(state *fsm.Snapshot, j *api.Job) error {
 		if i := slices.IndexFunc(t.Args, pgwal.ForbidsSlots); i >= 0 {
 			mount := slices.IndexFunc(t.Volumes, func(r api.VolumeRequest) bool { return r.Source == b.Volume })
 			return api.Errorf(api.CodeConflict, "job %q: PostgreSQL would not start with %s, because volume %s has continuous backups", j.Name, t.Args[i], b.Volume).
-				WithHint(fmt.Sprintf("First run the file without that argument, with -accept-loss %s, and with backup {} in the volume block. In a Compose file, that is x-cube: {backups: {%s: {}}}", b.Volume, t.Volumes[mount].Destination))
+				WithHint("First run the file without that argument, with -accept-loss %s, and with backup {} in the volume block. In a Compose file, that is x-cube: {backups: {%s: {}}}", b.Volume, t.Volumes[mount].Destination)
 		}
 	}
 	return nil
