@@ -12,7 +12,6 @@ import (
 
 const (
 	hasPassword = `env = { P = secret("password") }`
-	staysFailed = `update { auto_revert = false }`
 )
 
 // The job is in a namespace, so the suggestions only work if they include it.

@@ -14,7 +14,10 @@ import (
 	"cube/internal/test/tier"
 )
 
-const neverRestarts = `restart { condition = "never" }`
+const (
+	neverRestarts = `restart { condition = "never" }`
+	staysFailed   = `update { auto_revert = false }`
+)
 
 // migratedApp is a job whose web task waits for a migration with the given lines.
 func migratedApp(webLine string, migration ...string) string {
@@ -91,7 +94,7 @@ func eachRunStartsWhatHasEnded(u user) {
 
 func failedSetupHoldsNothingBack(u user) {
 	file := func(setup, env string) string {
-		return hclBlock(`job "app"`, fakeTask("setup", neverRestarts, setup),
+		return hclBlock(`job "app"`, fakeTask("setup", neverRestarts, setup, staysFailed),
 			fakeTask("db", env, `update { min_healthy_time = "20s" }`),
 			fakeTask("web", env, `depends_on "db" {}`, `depends_on "setup" { condition = "running" }`))
 	}

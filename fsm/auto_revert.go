@@ -41,7 +41,7 @@ func (s *state) revertFailed(d *model.Deployment) {
 		return
 	}
 	plan, obstacle := s.planAutoRevert(row, d)
-	if !asked && (obstacle != "" || slices.ContainsFunc(plan.Jobs, s.hasTouchedData)) {
+	if !asked && (obstacle != "" || slices.ContainsFunc(plan.Jobs, s.waitsForPerson)) {
 		return // Only the whole run goes back unasked.
 	}
 	d.Reason = reason.Join(d.Reason, obstacle, plan.notes(d.Job))
@@ -100,7 +100,7 @@ func (s *state) planAutoRevert(row *job, d *model.Deployment) (*RevertPlan, api.
 }
 
 // makeSafe changes the target so that an automatic revert keeps the current databases, passwords, restrictions and
-// backups. It returns why the job can't be reverted, or "".
+// backups, and the counts that somebody has set by hand. It returns why the job can't be reverted, or "".
 func (s *state) makeSafe(j *RevertedJob, plan *RevertPlan) api.Reason {
 	name := j.Current.Name
 	switch {
@@ -133,6 +133,11 @@ func (s *state) makeSafe(j *RevertedJob, plan *RevertPlan) api.Reason {
 		return reason.RevertLosesData.New(data, name)
 	}
 	j.Target.Tasks = withBackupsOf(j.Target, j.Current)
+	if s.fsmVersion >= 2 && scaledByHand(j.Current) {
+		if kept := withCountsOf(j.Target, j.Current); !api.SpecEqual(j.Current, kept) {
+			j.Target = kept
+		}
+	}
 	return ""
 }
 

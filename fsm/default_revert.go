@@ -18,8 +18,13 @@ func (t *tables) revertsByDefault(d *model.Deployment) bool {
 	if t.fsmVersion < 2 || d.Automatic || d.Before == 0 || stable == nil || !current.CanRevertTo(stable) {
 		return false
 	}
-	refuses := slices.ContainsFunc(current.Tasks, func(task *api.Task) bool { return task.Update.NoRevert })
-	return !refuses && t.oldInstancesServe(row, d) && !t.hasTouchedData(RevertedJob{Current: current, Target: stable})
+	return t.oldInstancesServe(row, d) && !t.waitsForPerson(RevertedJob{Current: current, Target: stable})
+}
+
+// waitsForPerson reports whether a job keeps its whole run from going back unasked.
+func (t *tables) waitsForPerson(j RevertedJob) bool {
+	refuses := slices.ContainsFunc(j.Current.Tasks, func(task *api.Task) bool { return task.Update.NoRevert })
+	return refuses || t.hasTouchedData(j)
 }
 
 // oldInstancesServe reports whether any instance is healthy, and each task in trouble has a healthy old one. A task

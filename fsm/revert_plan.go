@@ -255,17 +255,23 @@ func (u undoneChanges) withLaterChanges(target *api.Job, other *job, first int) 
 		}
 	}
 	next := new(*target.WithSecretVersions(secrets))
+	if scaled {
+		next = withCountsOf(next, other.current())
+	}
+	return next, changed
+}
+
+// withCountsOf returns a copy of target with the current counts. Those of the autoscaler are kept anyway.
+func withCountsOf(target, current *api.Job) *api.Job {
+	next := new(*target)
 	next.Tasks = slices.Clone(next.Tasks)
 	for i, t := range next.Tasks {
-		if !scaled || t.Scale != nil {
-			continue
-		}
-		if now := other.current().Task(t.Name); now != nil {
+		if now := current.Task(t.Name); now != nil && t.Scale == nil {
 			next.Tasks[i] = new(*t)
 			next.Tasks[i].Count = now.Count
 		}
 	}
-	return next, changed
+	return next
 }
 
 func scaledByHand(v *api.Job) bool {

@@ -160,7 +160,7 @@ func TestReleaseStep(t *testing.T) {
 		c.deployment(api.DeploymentSuccessful, "")
 
 		// The old version keeps serving while the step runs and after it has failed.
-		c.Submit(shop("shop:2"))
+		c.Submit(withoutRevert(shop("shop:2")))
 		step = c.step(4)
 		c.must(c.Up().StopAllocation(ctx, c.runs("web", 3, 3)[0].ID, api.StopRequest{}, w))
 		time.Sleep(time.Minute)
@@ -176,11 +176,11 @@ func TestReleaseStep(t *testing.T) {
 		c.must(c.Up().ScaleJob(ctx, "shop", api.ScaleRequest{Task: "web", Count: 2}, w))
 		c.steps(0)
 
-		plan, err := c.Up().PlanJobs(ctx, api.Submission{Source: shop("shop:2")})
+		plan, err := c.Up().PlanJobs(ctx, api.Submission{Source: withoutRevert(shop("shop:2"))})
 		if err != nil || !plan.Changes() || plan.Jobs[0].Tasks[1].Release == "" {
 			t.Fatalf("the plan does not retry the step: %+v, %v", plan, err)
 		}
-		c.Submit(shop("shop:2"))
+		c.Submit(withoutRevert(shop("shop:2")))
 		c.exit(c.step(5), driver.Exit{})
 		c.deployment(api.DeploymentSuccessful, "")
 		c.runs("worker", 5)
@@ -302,7 +302,7 @@ func TestTasksWithTheSameImageWaitForReleaseStep(t *testing.T) {
 		// All tasks have the same image, and the worker doesn't depend on anything.
 		submit := func(image string) {
 			c.Submit(strings.NewReplacer(`depends_on "web" {}`, "",
-				`task "db" {`, fmt.Sprintf("task \"db\" {\nimage = %q", image)).Replace(shop(image)))
+				`task "db" {`, fmt.Sprintf("task \"db\" {\nimage = %q", image)).Replace(withoutRevert(shop(image))))
 		}
 		c.NodesReady(1, 30*time.Second)
 		submit("shop:1")
@@ -394,7 +394,7 @@ func TestReleaseStepGuardsTheOtherJobsOfItsFile(t *testing.T) {
 		c.deployment(api.DeploymentSuccessful, "")
 		mailer.deployment(api.DeploymentSuccessful, "")
 
-		c.Submit(fmt.Sprintf(shopWithOtherJobs, "shop:2"))
+		c.Submit(withoutRevert(fmt.Sprintf(shopWithOtherJobs, "shop:2")))
 		c.exit(c.step(2), driver.Exit{Code: 1})
 		mailer.deployment(api.DeploymentFailed, "the release step of shop has not succeeded")
 		for _, job := range []string{"mailer", "agent", "import", "invoices"} {
@@ -409,7 +409,7 @@ func TestReleaseStepGuardsTheOtherJobsOfItsFile(t *testing.T) {
 		othersRun("shop:3", 3)
 
 		// Retrying the step also retries what it has held up.
-		file := fmt.Sprintf(shopWithOtherJobs, "shop:4")
+		file := withoutRevert(fmt.Sprintf(shopWithOtherJobs, "shop:4"))
 		plan, err := c.Up().PlanJobs(t.Context(), api.Submission{Source: file})
 		if !strings.Contains(fmt.Sprint(plan), "only runs after the release step of shop") {
 			t.Errorf("the plan doesn't say that the periodic job waits: %+v, %v", plan, err)
@@ -471,7 +471,7 @@ func TestRemovedTaskOutlastsFailedReleaseStep(t *testing.T) {
 		c.exit(c.step(1), driver.Exit{})
 		c.deployment(api.DeploymentSuccessful, "")
 
-		next := strings.Replace(shop("shop:2"), `task "worker"`, `task "mailer"`, 1)
+		next := strings.Replace(withoutRevert(shop("shop:2")), `task "worker"`, `task "mailer"`, 1)
 		c.Submit(next)
 		c.exit(c.step(2), driver.Exit{Code: 1})
 		c.deployment(api.DeploymentFailed, "")
