@@ -64,7 +64,7 @@ const (
 	// Resume a paused deployment, or retry a failed one if its job version is still current.
 	DeploymentResume  = "resume"
 	DeploymentPromote = "promote" // accept the canaries and update the other instances
-	DeploymentFail    = "fail"    // fail the deployment; with auto_revert, also revert to the last stable version
+	DeploymentFail    = "fail"    // fail the deployment; the job may then go back, see Update.AutoRevert
 )
 
 // DeploymentAction is a user's request to change a deployment.

@@ -19,7 +19,7 @@ func newDeploymentChanges(m *cli.Meta) []*cli.Command {
 		newDeploymentChange(m, api.DeploymentPromote, "Promote the canaries of a deployment",
 			"Promotes the canaries of a deployment: they replace the old instances, and the remaining instances are updated. All canaries must be healthy."),
 		newDeploymentChange(m, api.DeploymentFail, "Mark a deployment as failed",
-			"Stops a deployment and marks it as failed. With auto_revert, the job reverts to its last stable version. Otherwise, new instances that are running alongside the old ones are stopped, and all others keep running."),
+			"Stops a deployment and marks it as failed. The job reverts to its last stable version if that is safe, or as its auto_revert says. Otherwise, new instances that are running alongside the old ones are stopped, and all others keep running."),
 	}
 }
 

@@ -20,7 +20,7 @@ const watchWait = time.Minute
 // The reasons why [Client.Wait] can end without success. Test for them with errors.Is.
 var (
 	ErrFailed     = errors.New("the version has failed")
-	ErrReverted   = errors.New("the version has failed, and auto_revert has replaced it")
+	ErrReverted   = errors.New("the version has failed, and a revert has replaced it")
 	ErrSuperseded = errors.New("the job has a newer version")
 	ErrHeld       = errors.New("the deployment must be promoted or resumed") // see api.Readiness.Needs
 )

@@ -37,6 +37,7 @@ task "web" {
   }
   update {
     min_healthy_time = "1s"
+    auto_revert      = false
   }
 }
 `

@@ -110,7 +110,12 @@ test('a crashing instance is explained in the list, on its page and in the timel
   await cluster.submit(task('mailer', { count: 2 }));
   await deployed('mailer', 1);
   await cluster.submit(
-    task('mailer', { count: 2, config: 'run_for = "100ms"\n oom = true', more: restart + reschedule }),
+    task('mailer', {
+      count: 2,
+      update: 'auto_revert = false',
+      config: 'run_for = "100ms"\n oom = true',
+      more: restart + reschedule,
+    }),
   );
   await until('mailer', 'has failed', (j) => j.Deployment.Status === 'failed');
   await deployed('api', 1);
@@ -251,7 +256,8 @@ test('scale, restart, revert, stop and start', async (t) => {
 });
 
 test('pause, resume, promote and fail a deployment', async (t) => {
-  const source = (memory) => task('shop', { count: 3, memory, update: 'canary = 1\n max_parallel = 3' });
+  const update = 'canary = 1\n max_parallel = 3\n auto_revert = false';
+  const source = (memory) => task('shop', { count: 3, memory, update });
   await cluster.submit(source(100));
   await deployed('shop', 1);
   await cluster.submit(source(200));

@@ -66,7 +66,9 @@
             run={act('fail', 'Marked the deployment as failed')}
           >
             <p>
-              No more instances are replaced. With <code>auto_revert</code>, the job returns to its last stable version.
+              No more instances are replaced. The job returns to its last stable version if that is safe, or as its <code>
+                auto_revert
+              </code> says.
             </p>
           </Action>
         {/if}
