@@ -26,9 +26,9 @@ Undoes a run: the job goes back to an earlier version, together with the other j
 that has changed again since, or that the run created, stays and is named. The command first prints what it changes.
 
 The default is the latest stable version that differs from the current one. A version is stable if its deployment
-succeeded. To choose another, give its number, a tag or 'previous'. 'cube task history' lists all versions. Reverting
-a stopped job also starts it. Data never goes back, so a database only gets an earlier image with your consent.
-Routes keep their password and other restrictions.
+succeeded. To choose another, give its number, a tag or 'previous'. You must do so if the job has just gone back by
+itself. 'cube task history' lists all versions. Reverting a stopped job also starts it. Data never goes back, so a
+database only gets an earlier image with your consent. Routes keep their password and other restrictions.
 
 Like 'cube task run', this command waits for the result and uses the same exit codes.`,
 		Example: `

@@ -81,6 +81,8 @@ func (c *runCondition) check(now time.Time) outcome {
 	switch {
 	case task != nil:
 		return c.outcome(task.State, task.Summary)
+	case c.rolledBack() && c.status.Deploying() && r.Needs == "":
+		return outcome{hasDeadline: true} // A script must not go on while the failed version runs.
 	case c.status.Job.Version > c.version:
 		return c.superseded()
 	case r.Needs == api.DeploymentPromote:
@@ -134,7 +136,15 @@ func (c *runCondition) superseded() outcome {
 	for _, reason := range why.Reasons {
 		o.reasons = append(o.reasons, cli.Printable(reason))
 	}
+	if c.rolledBack() && c.status.Readiness.State == api.ReadinessFailed {
+		o.reasons = append(o.reasons, "going back has failed too: "+cli.Printable(c.status.Readiness.Summary))
+	}
 	return o
+}
+
+// rolledBack reports whether an automatic revert has replaced the awaited version.
+func (c *runCondition) rolledBack() bool {
+	return c.status != nil && c.status.Job.Version > c.version && !c.overtaken()
 }
 
 // overtaken reports whether somebody else's change has replaced the awaited version. Its own rollback doesn't count.
@@ -223,6 +233,9 @@ func (c *runCondition) isAbandoned(a *api.Allocation) bool {
 func (c *runCondition) timedOut() outcome {
 	if c.status == nil {
 		return unmetOutcome(fmt.Sprintf("failed to read job %q", c.name))
+	}
+	if c.rolledBack() {
+		return c.superseded()
 	}
 	r := &c.status.Readiness
 	if r.Retiring > 0 && r.Ready >= r.Desired {

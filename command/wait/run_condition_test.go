@@ -28,8 +28,10 @@ func TestRunEndsWithItsDeployment(t *testing.T) {
 	}{
 		{"failed", nil, 2, api.DeploymentView{Version: 2, Status: api.DeploymentFailed, Reason: "web[0] failed"}, 0,
 			unmet, `deployment of job "web" version 2 failed`},
-		{"reverted", nil, 3, api.DeploymentView{Version: 3, Before: 2, Automatic: true, Status: api.DeploymentRunning},
-			0, unmet, `job "web" version 2 failed and was replaced by version 3`},
+		{"going back", nil, 3, api.DeploymentView{Version: 3, Before: 2, Automatic: true,
+			Status: api.DeploymentRunning}, 0, waiting, ""},
+		{"reverted", nil, 3, api.DeploymentView{Version: 3, Before: 2, Automatic: true,
+			Status: api.DeploymentSuccessful}, 0, unmet, `job "web" version 2 failed and was replaced by version 3`},
 		{"paused", nil, 2, api.DeploymentView{Version: 2, Status: api.DeploymentPaused}, 0, unmet,
 			`deployment of job "web" version 2 is paused`},
 		{"canaries wait for a person", canary, 2, api.DeploymentView{Version: 2, Status: api.DeploymentRunning,

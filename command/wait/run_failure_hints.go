@@ -75,7 +75,7 @@ func (m *runMonitor) nextStep(ctx context.Context, failing []*api.Allocation) st
 		return "To resume the deployment, run: cube deployment resume " + c.hintName
 	}
 	if c := find(func(c *runCondition) bool { return len(show.FailedReleases(c.status, c.version)) > 0 }); c != nil {
-		if c.status.Job.Version > c.version {
+		if c.rolledBack() {
 			return "Fix the cause and run again"
 		}
 		return runAgain // The tasks that wait for it still have their old version.
@@ -96,9 +96,8 @@ func (m *runMonitor) nextStep(ctx context.Context, failing []*api.Allocation) st
 		}
 		return "Fix the cause and run again. To see all output: " + command
 	}
-	rolledBack := func(c *runCondition) bool { return c.status.Job.Version > c.version }
-	if c := cmp.Or(find(func(c *runCondition) bool { return rolledBack(c) && !c.status.Job.Launches() }),
-		find(rolledBack)); c != nil {
+	if c := cmp.Or(find(func(c *runCondition) bool { return c.rolledBack() && !c.status.Job.Launches() }),
+		find((*runCondition).rolledBack)); c != nil {
 		return "Fix the cause and run again. To see the program's output: cube logs " + c.hintName
 	}
 	waits := func(c *runCondition) bool { return c.check(m.Now()).state != met && !c.status.Job.Stopped }

@@ -75,7 +75,7 @@ func (m *runMonitor) printInstances() {
 	var rows []row
 	for _, job := range cli.SortedKeys(m.jobs) {
 		status := m.jobs[job].status
-		if status == nil || status.Job.Version > m.jobs[job].version { // Then the instances are about to change.
+		if status == nil || status.Job.Version > m.jobs[job].version { // Then the instances are another version's.
 			continue
 		}
 		for _, a := range status.Allocations {
@@ -201,6 +201,9 @@ func (m *runMonitor) onUpdate(ctx context.Context, job string) {
 	superseded := c.status != nil && c.status.Job.Version > c.version
 	if superseded && !m.sawRollback {
 		m.rereadOthers(ctx)
+		if c.rolledBack() {
+			m.screen.log(false, "The deployment has failed, so Cube goes back")
+		}
 	}
 	m.noteUnchanged(c)
 	m.adviseOnSecret(c)

@@ -134,6 +134,20 @@ func TestFailedDeploymentGoesBackIfThatIsSafe(t *testing.T) {
 	}
 }
 
+func TestScriptsOwnRevertDoesNotGoBackTwice(t *testing.T) {
+	withOperator(t, 1, func(o *operator) {
+		for edit := range 2 {
+			o.expect(0, o.runText(servingFile(edit, quickMigration, "")))
+		}
+		o.expect(2, o.runText(servingFile(2, quickMigration, crashingWeb)), "rolled back to version 2")
+		if versions := o.runningVersions("shop", "web"); fmt.Sprint(versions) != "[4]" {
+			o.fail("the run has ended while web runs the versions %v", versions)
+		}
+		o.expect(1, "task revert shop", "already gone back to version 2", "cube task revert shop 1")
+		o.expect(0, "task revert shop 1")
+	})
+}
+
 func TestJobsOfOneSecretGoBackTogether(t *testing.T) {
 	withOperator(t, 1, func(o *operator) {
 		set := func(value string) {

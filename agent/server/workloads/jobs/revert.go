@@ -6,6 +6,7 @@ import (
 
 	"cube/agent/server/images"
 	"cube/api"
+	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
 )
@@ -78,6 +79,13 @@ func (s *Service) admitRevert(ctx context.Context, name string, r api.RevertRequ
 	plan, err := s.replica.Snapshot().PlanRevert(revertCommand(name, r))
 	if err != nil {
 		return nil, nil, err
+	}
+	// Whoever has seen a run fail may not know that Cube was quicker.
+	own := plan.Jobs[0]
+	if to, _, _, wentBack := reason.RolledBack.Parse(own.Current.Origin); wentBack && r.To == "" &&
+		own.Target.Version < to {
+		return nil, nil, api.Errorf(api.CodeConflict, "job %q has already gone back to version %d by itself", name, to).
+			WithHint("To go further back, run 'cube task revert %s %d'", name, own.Target.Version)
 	}
 	a := &admission{jobs: plan.Targets(), purpose: p, acceptPublic: r.AcceptPublic,
 		acceptHostAccess: r.AcceptHostAccess}
