@@ -80,7 +80,7 @@ func (s *Service) admitRevert(ctx context.Context, name string, r api.RevertRequ
 	if err != nil {
 		return nil, nil, err
 	}
-	// Whoever has seen a run fail may not know that Cube was quicker.
+	// A user or script that reverts after a failed run may not know that Cube already has.
 	own := plan.Jobs[0]
 	if to, _, _, wentBack := reason.RolledBack.Parse(own.Current.Origin); wentBack && r.To == "" &&
 		own.Target.Version < to {
