@@ -5,7 +5,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"time"
 
 	"cube/api"
@@ -89,14 +88,9 @@ func (c *certificateSource) request() (r api.CertificateRequest, err error) {
 }
 
 func readPEMFile(path string) (string, error) {
-	f, err := cli.OpenFile(path)
+	text, err := cli.ReadText(path, api.MaxSecretSize)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", path, err)
 	}
-	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, api.MaxSecretSize+1))
-	if len(text) > api.MaxSecretSize {
-		return "", fmt.Errorf("%s must not exceed %d KiB", path, api.MaxSecretSize>>10)
-	}
-	return string(text), err
+	return text, nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
+	"cube/api/textfile"
 	"cube/command/cli"
 	"cube/internal/protocol/identity"
 )
@@ -110,6 +111,7 @@ func loginInvitation(s *cli.Session, args []string) (identity.Invitation, error)
 		fmt.Fprint(s.Stderr, "Invitation: ")
 	}
 	line, _ := bufio.NewReader(io.LimitReader(s.Stdin, maxSecretInput)).ReadString('\n')
+	line = textfile.Decode(line)
 	if strings.TrimSpace(line) == "" {
 		return identity.Invitation{}, errors.New(
 			"an invitation is required: ask an administrator to run 'cube access invite'")

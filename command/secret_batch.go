@@ -78,6 +78,7 @@ func (b *secretBatchFlags) read(s *cli.Session) (api.SecretBatch, error) {
 		}
 		value, err := readSecretsFile(s, path)
 		if err == nil {
+			noteStrayBytes(s, fmt.Sprintf("the value of %q", name), value)
 			err = add(name, value)
 		}
 		if err != nil {

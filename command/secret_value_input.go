@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"unicode/utf8"
 
 	"cube/api"
+	"cube/api/textfile"
 	"cube/command/cli"
 )
 
@@ -18,9 +20,23 @@ func readSecret(s *cli.Session, name string) (value []byte, err error) {
 	if err != nil {
 		return nil, cli.PlainPathError(err)
 	}
-	singleLineWithNewline := len(value) > 0 && bytes.IndexByte(value, '\n') == len(value)-1
-	if singleLineWithNewline {
-		fmt.Fprintln(s.Stderr, "Note: the value ends with a newline. To avoid this, use printf instead of echo")
-	}
+	noteStrayBytes(s, "the value", value)
 	return value, api.CheckSecretValue(value)
+}
+
+// noteStrayBytes points out what editors and shells add to a value. A secret is stored exactly as given.
+func noteStrayBytes(s *cli.Session, what string, value []byte) {
+	note := func(text string) { fmt.Fprintf(s.Stderr, "Note: %s %s\n", what, text) }
+	lines := bytes.ReplaceAll(value, []byte("\r\n"), []byte("\n"))
+	singleLine := bytes.IndexByte(value, '\n') == len(value)-1
+	switch {
+	case !bytes.Equal(textfile.Decode(value), lines):
+		note("starts with a byte order mark, and may be UTF-16, as PowerShell writes it. It is stored that way. To avoid this, save it as UTF-8 without the mark")
+	case len(lines) < len(value) && utf8.Valid(value):
+		note("has Windows line ends (CRLF), and is stored with them")
+	case len(value) > 0 && singleLine:
+		note("ends with a newline. To avoid this, use printf instead of echo")
+	case !bytes.Equal(bytes.Trim(value, " \t\r"), value) && utf8.Valid(value):
+		note("starts or ends with white space, and is stored with it")
+	}
 }

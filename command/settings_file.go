@@ -4,7 +4,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -25,7 +24,7 @@ import (
 // get values. It prints the name of each file and variable that it reads. The settings could send those values
 // anywhere, and the diff doesn't show credentials.
 func readSettings(s *cli.Session, path string) (*api.Settings, error) {
-	text, err := readSettingsInput(path)
+	text, err := cli.ReadText(path, api.MaxSettingsSize)
 	if err != nil {
 		return nil, err
 	}
@@ -49,22 +48,9 @@ func readSettings(s *cli.Session, path string) (*api.Settings, error) {
 		} else {
 			announce("the file " + name)
 		}
-		return readSettingsInput(name)
+		return cli.ReadText(name, api.MaxSettingsSize)
 	}
 	return parseSettings(text, path, readFile, getenv)
-}
-
-func readSettingsInput(path string) (string, error) {
-	f, err := cli.OpenFile(path)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, api.MaxSettingsSize+1))
-	if len(text) > api.MaxSettingsSize {
-		return "", fmt.Errorf("the file is larger than %s", api.FormatBytes(api.MaxSettingsSize))
-	}
-	return string(text), err
 }
 
 func parseSettings(text, path string, readFile func(string) (string, error),

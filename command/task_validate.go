@@ -9,7 +9,6 @@ import (
 	"cube/api/wording"
 	"cube/command/cli"
 	"cube/command/submit"
-	"cube/jobspec"
 )
 
 func newTaskValidate(m *cli.Meta) *cli.Command {
@@ -40,12 +39,11 @@ prints the jobs in the file with defaults filled in.`,
 			if err != nil {
 				return err
 			}
-			file, err := jobspec.ParseSubmission(project.Submission)
-			if err != nil {
-				return cli.Failed(err, "validating %q", input.Name())
+			if project.Invalid != nil {
+				return cli.Failed(project.Invalid, "validating %q", input.Name())
 			}
-			shown := make([]*api.Job, len(file.Jobs))
-			for i, j := range file.Jobs {
+			shown := make([]*api.Job, len(project.Jobs))
+			for i, j := range project.Jobs {
 				for _, f := range j.Source.EnvFiles {
 					if f.Missing && !f.Optional {
 						return cli.Failed(fmt.Errorf("cannot read %q: no such file or directory. To use the job's current values, run 'cube task plan'", f.Path), "validating %q", input.Name())
@@ -53,14 +51,14 @@ prints the jobs in the file with defaults filled in.`,
 				}
 				shown[i] = j.Redacted()
 			}
-			s.PrintWarnings(wording.FileWarnings(file.Jobs))
+			s.PrintWarnings(wording.FileWarnings(project.Jobs))
 			if done, err := read.Emit(s, shown); done {
 				return err
 			}
 			for _, f := range project.Submission.TaskFiles() {
 				fmt.Fprintf(s.Stdout, "%s is valid\n", cli.Printable(f.FileName))
 			}
-			for _, j := range file.Jobs {
+			for _, j := range project.Jobs {
 				instances := 0
 				for _, t := range j.Tasks {
 					instances += t.Count

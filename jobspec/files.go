@@ -8,12 +8,14 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/hashicorp/hcl/v2"
 	"github.com/zclconf/go-cty/cty"
 	"github.com/zclconf/go-cty/cty/function"
 
 	"cube/api"
+	"cube/api/textfile"
 	"cube/jobspec/shell"
 )
 
@@ -26,10 +28,9 @@ type ReadFunc func(path string) (string, error)
 var ErrWithheld = errors.New("the file is meant for another namespace")
 
 // ReadFiles calls read for the files that sub's task file refers to, and returns the value for sub.Files. It only fails
-// if one of them is needed and can't be read.
+// if one of them is needed, and is unreadable or invalid.
 func ReadFiles(sub api.Submission, read ReadFunc) (map[string]string, error) {
 	files := map[string]string{}
-	failed := false
 	p := newParser([]byte(sub.Source), sub.FileName, sub.Variables)
 	p.read = func(name string) (string, error) {
 		if text, ok := files[name]; ok {
@@ -37,14 +38,18 @@ func ReadFiles(sub api.Submission, read ReadFunc) (map[string]string, error) {
 		}
 		text, err := read(name)
 		if err != nil {
-			failed = true
 			return "", err
 		}
 		files[name] = text
 		return text, nil
 	}
-	if _, err := p.parseFile(sub.Namespace); err != nil && failed {
+	if _, err := p.parseFile(sub.Namespace); err != nil && p.badFile {
 		return nil, err
+	}
+	for name, text := range files {
+		if !utf8.ValidString(text) { // It is an env file. JSON would damage its UTF-16.
+			files[name] = textfile.Decode(text)
+		}
 	}
 	return files, nil
 }
@@ -69,7 +74,7 @@ func readFrom(files map[string]string) ReadFunc {
 	}
 }
 
-// contents returns the text of a file that the task file refers to.
+// contents returns the bytes of a file that the task file refers to.
 func (p *parser) contents(name string) (string, error) {
 	if err := refusePlaceholder(name); err != nil {
 		return "", err
@@ -82,10 +87,8 @@ func (p *parser) contents(name string) (string, error) {
 	}
 	text, err := p.read(path.Clean(name))
 	if err != nil {
+		p.badFile = true
 		return "", fmt.Errorf("cannot read %.200q: %w", name, err)
-	}
-	if firstInvalidByte([]byte(text)) >= 0 {
-		return "", fmt.Errorf("cannot read %.200q: it is not UTF-8 text", name)
 	}
 	return text, p.spend(len(text))
 }
@@ -104,6 +107,10 @@ func (p *parser) fileFunction() function.Function {
 				return cty.NilVal, function.NewArgError(0, err)
 			}
 			text, err := p.contents(name)
+			if firstInvalidByte([]byte(text)) >= 0 {
+				p.badFile = true
+				return cty.NilVal, fmt.Errorf("cannot read %.200q: it is not UTF-8 text", name)
+			}
 			if holdsSecrets(name, text) {
 				return cty.StringVal(text).Mark(sensitive{}), err
 			}
@@ -240,6 +247,7 @@ func (p *parser) readEnvFile(name string, env map[string]string, lookup shell.Lo
 		return err
 	}
 	if parseErr != nil {
+		p.badFile = true
 		return fmt.Errorf("%.200q, %w", name, parseErr)
 	}
 	return nil

@@ -23,7 +23,7 @@ func Format(src []byte, fileName string) ([]byte, error) {
 	}
 	// Measure the output first. Only an hclwrite.File can write its tokens without buffering them. It is built from the
 	// lexer's tokens, because parsing src into a File would take far more memory.
-	lexed, _ := hclsyntax.LexConfig(src, fileName, hcl.InitialPos) // The parser has found no errors.
+	lexed, _ := hclsyntax.LexConfig(p.src, fileName, hcl.InitialPos) // The parser has found no errors.
 	tokens := make(hclwrite.Tokens, len(lexed))
 	for i, t := range lexed {
 		tokens[i] = &hclwrite.Token{Type: t.Type, Bytes: t.Bytes}
@@ -34,7 +34,7 @@ func Format(src []byte, fileName string) ([]byte, error) {
 		return nil, api.Errorf(api.CodeTooLarge, "%s would be larger than %d MiB after formatting: use shorter keys",
 			fileName, maxFormatted>>20)
 	}
-	return hclwrite.Format(src), nil
+	return hclwrite.Format(p.src), nil
 }
 
 // limitedDiscard is a writer that discards its input and fails once the size limit is exceeded.

@@ -11,6 +11,7 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/api/textfile"
 )
 
 const (
@@ -37,6 +38,7 @@ type parser struct {
 	namespace string            // for jobs that don't specify one
 	inputs    map[string]string // variable values provided by the user or by env files
 	read      ReadFunc
+	badFile   bool // a file that it refers to can't be read, or is invalid
 	variables map[string]*variable
 	locals    map[string]*local
 	declared  bool                 // all variables and locals have been declared
@@ -53,7 +55,7 @@ type parser struct {
 
 func newParser(src []byte, fileName string, vars map[string]string) *parser {
 	p := &parser{
-		problems:  problems{file: sanitize(brief.Text(fileName, maxFileName)), src: src},
+		problems:  problems{file: sanitize(brief.Text(fileName, maxFileName)), src: textfile.Decode(src)},
 		inputs:    vars,
 		read:      readFrom(nil),
 		variables: map[string]*variable{},

@@ -116,7 +116,7 @@ func (p *problems) detail(rng hcl.Range, text string) api.ErrorDetail {
 	marked, _, _ := bytes.Cut(p.src[start:end], []byte("\n"))
 	at := p.rangeAtOffset(start).Start
 	return api.ErrorDetail{File: p.file, Line: at.Line, Column: at.Column,
-		Length: utf8.RuneCount(bytes.TrimSuffix(marked, []byte("\r"))), Message: sanitize(brief.Text(text, maxText))}
+		Length: utf8.RuneCount(marked), Message: sanitize(brief.Text(text, maxText))}
 }
 
 // write formats an error, followed by the source line with carets under the offending text.
@@ -136,7 +136,7 @@ func (p *problems) write(b *strings.Builder, one problem) {
 		from = start - maxShownLine/2
 	}
 	to = min(to, from+maxShownLine)
-	line := strings.TrimRight(string(p.src[from:to]), "\r")
+	line := string(p.src[from:to])
 	if strings.TrimSpace(line) == "" {
 		return
 	}

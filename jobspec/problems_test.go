@@ -499,9 +499,6 @@ func TestSingleErrors(t *testing.T) {
 		// Text
 		{"task \"t\" {\n  image = \"i\x00\"\n}", `2:13: the file contains a NUL character`},
 		{"task \"t\" {\n  image = \"\xff\"\n}", `2:12: the file contains invalid UTF-8`},
-		{"\xef\xbb\xbftask \"t\" { image = \"i\" }",
-			`1:1: the file starts with a byte order mark; save it as UTF-8 without a BOM`},
-		{"\xff\xfet\x00a\x00", `1:1: the file contains invalid UTF-8`},
 		{`task "t" { image = "i"`, `1:10: { is never closed`},
 		{`task "t" { image = ("i"] }`, `1:24: unexpected ]: no matching opening bracket`},
 		{"task \"t\" {\n  image = <<EOT\nfoo\n", `4:1: unterminated template string`},

@@ -36,14 +36,9 @@ func Memory(src string) int64 {
 
 // checkLimits reports whether the text is safe to parse.
 func (p *parser) checkLimits() bool {
-	switch {
-	case len(p.src) > api.MaxSourceBytes:
+	if len(p.src) > api.MaxSourceBytes {
 		p.src = nil // Discard the source so that the error message doesn't quote it.
 		p.addf(hcl.Range{Start: hcl.InitialPos}, "the file is too large: the limit is %d bytes", api.MaxSourceBytes)
-		return false
-	case bytes.HasPrefix(p.src, []byte("\xef\xbb\xbf")):
-		p.addf(hcl.Range{Start: hcl.InitialPos},
-			"the file starts with a byte order mark; save it as UTF-8 without a BOM")
 		return false
 	}
 	if i := firstInvalidByte(p.src); i >= 0 {
@@ -105,7 +100,7 @@ func estimateTokens(src []byte) int {
 	for i, c := range src {
 		digit := c >= '0' && c <= '9'
 		letter := c == '_' || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z')
-		space := c == ' ' || c == '\t' || bytes.HasPrefix(src[i:], []byte("\r\n"))
+		space := c == ' ' || c == '\t'
 		alphanumeric := letter || digit
 		continuesName := inName && alphanumeric
 		continuesNumber := inNumber && digit

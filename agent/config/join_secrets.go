@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"cube/api/textfile"
 	"cube/internal/protocol/identity"
 	"cube/internal/protocol/local"
 	"cube/internal/protocol/seal"
@@ -71,7 +72,7 @@ func ReadInvitation(path string) (*identity.Invitation, error) {
 	if err != nil {
 		return nil, err
 	}
-	invitation, err := identity.ParseInvitation(string(text))
+	invitation, err := identity.ParseInvitation(textfile.Decode(string(text)))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}

@@ -37,7 +37,7 @@ func TestLogsConfig(t *testing.T) {
 		{"loki+https://logs.example.com", credentials("Bearer hunter2"), "must be an HTTP header"},
 		{"loki+https://logs.example.com", credentials("\n"), "is empty"},
 		{"loki+https://logs.example.com", `credentials_file = "/dev/zero"`, "is not a regular file"},
-		{"loki+https://logs.example.com", credentials(strings.Repeat("#", 5<<20)), "is larger than"},
+		{"loki+https://logs.example.com", credentials(strings.Repeat("#", 5<<20)), "is too large"},
 		{"loki+https://logs.example.com", `ca_file = "/missing"`, "ca_file: open /missing"},
 		{"", `max_age = "a week"`, "max_age must be a duration"},
 		{"", `max_size = "5"`, "max_size must be a size of at least 1MiB"},

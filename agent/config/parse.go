@@ -9,6 +9,8 @@ import (
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/gohcl"
 	"github.com/hashicorp/hcl/v2/hclsyntax"
+
+	"cube/api/textfile"
 )
 
 // maxConfigBytes is the maximum size of a configuration file.
@@ -99,6 +101,7 @@ func (c *Config) loadFile(path string) error {
 	if err != nil {
 		return err
 	}
+	src = textfile.Decode(src)
 	if err := checkSyntaxLimits(src, path); err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/api/textfile"
 	"cube/internal/protocol/identity"
 )
 
@@ -107,7 +108,7 @@ func readTokenFile(path string, open func(string) (io.ReadCloser, error)) (strin
 		return "", err
 	}
 	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxTokenFile))
+	text, err := textfile.Read(f, maxTokenFile)
 	return string(text), err
 }
 

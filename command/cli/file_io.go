@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"cube/api/textfile"
 	"cube/command/project"
 	"cube/internal/lib/atomicfile"
 )
@@ -89,16 +90,15 @@ func SaveFile(path string, body io.Reader) (int64, error) {
 	return n, PlainPathError(err)
 }
 
-// readKeyFile reads a file that holds a short secret.
-func readKeyFile(path string) (string, error) {
-	const limit = 1 << 10
+// ReadText reads a text file that the user has named.
+func ReadText(path string, limit int) (string, error) {
 	f, err := OpenFile(path)
 	if err != nil {
 		return "", err
 	}
 	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, limit))
-	return string(text), err
+	text, err := textfile.Read(f, limit)
+	return string(text), PlainPathError(err)
 }
 
 // IsFile reports whether path is a regular file. It follows symbolic links.

@@ -23,7 +23,8 @@ func (k *RecoveryKeyFlag) Read(s *Session) (_ *seal.Key, err error) {
 		return nil, errors.New("the recovery key cannot be passed on the command line, where other users can see it. Put the key in a file or in CUBE_RECOVERY_KEY")
 	}
 	if k.File != "" {
-		text, err = readKeyFile(k.File)
+		const limit = 1 << 10
+		text, err = ReadText(k.File, limit)
 		if err != nil {
 			return nil, err
 		}

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v4"
+
+	"cube/api/textfile"
 )
 
 // files reads a project's files, and knows where its keys are.
@@ -60,11 +62,13 @@ func (f *files) readCompose(path string) (text string, err error) {
 	if err != nil {
 		return "", fmt.Errorf("cannot read %q: %w", f.shorten(path), err)
 	}
-	return text, f.add(path, text)
+	err = f.add(path, text)
+	return f.compose[path], err
 }
 
 // add records a Compose file.
 func (f *files) add(path, text string) error {
+	text = textfile.Decode(text)
 	roots, err := parse(text)
 	if err != nil {
 		return f.plainError(fmt.Errorf("%s: %w", path, err))

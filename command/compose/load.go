@@ -14,7 +14,6 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -29,6 +28,7 @@ import (
 
 	"cube/api"
 	"cube/jobspec/convert"
+	"cube/jobspec/shell"
 )
 
 // Options says which project to load.
@@ -72,7 +72,11 @@ func Find(dir string) string {
 
 // NamesFiles reports whether the text of a .env file makes its directory a project.
 func NamesFiles(env string) bool {
-	return regexp.MustCompile(`(?m)^\s*(export\s+)?` + consts.ComposeFilePath + `\s*[=:]`).MatchString(env)
+	values := map[string]string{}
+	// Loading the project reports an invalid line.
+	_, err := shell.ParseEnvFile(env, values, func(string) (string, bool) { return "set", true })
+	_, found := values[consts.ComposeFilePath]
+	return found || (err != nil && strings.Contains(env, consts.ComposeFilePath))
 }
 
 func firstIn(exists func(string) bool, dir string, names ...string) string {
@@ -254,8 +258,10 @@ func (l *load) run(ctx context.Context, start []types.ConfigFile, refs *referenc
 	}
 	details := types.ConfigDetails{WorkingDir: dir, ConfigFiles: start, Environment: maps.Clone(l.variables.values)}
 	report := func(found []loader.UnsupportedAttribute) { l.refused = found }
-	return loader.LoadWithContext(ctx, details, loader.WithUnsupportedAttributesCheck(patterns, report),
+	var options *loader.Options
+	model, err := loader.LoadModelWithContext(ctx, details, loader.WithUnsupportedAttributesCheck(patterns, report),
 		func(o *loader.Options) {
+			options = o
 			name := l.variables.setting(consts.ComposeProjectName)
 			o.SetProjectName(cmp.Or(name, loader.NormalizeProjectName(filepath.Base(dir))), name != "")
 			o.Profiles = l.Profiles
@@ -272,6 +278,15 @@ func (l *load) run(ctx context.Context, start []types.ConfigFile, refs *referenc
 			h.add(l.noteHostPath, "services.*.volumes.[] services.*.volumes.[].source")
 			o.Interpolate.TypeCastMapping = h
 		})
+	if err != nil {
+		return nil, err
+	}
+	dependencies := takeDependencies(model)
+	p, err := loader.ModelToProject(model, options, details)
+	if err != nil {
+		return nil, err
+	}
+	return p, dependencies.restore(p)
 }
 
 // hooks are the functions that compose-go calls with a key's text, right after it has substituted the variables. They

@@ -156,7 +156,7 @@ func TestBadProjectsGetOneLine(t *testing.T) {
 		{"services: {web: {image: x, env_file: missing}}", "compose.yaml:1: services.web.env_file: cannot read"},
 		{web + "-- .env --\n-> ../private/.env", outside},
 		{web + "-- .env --\nCOMPOSE_FILE=../private/a.yml", outside},
-		{web + "-- .env --\nA='hush", ".env:1: the line is invalid"},
+		{web + "-- .env --\nA='hush", ".env:1: the closing quote is missing"},
 		{web + "-- compose.override.yml --\n-> ../private/a.yml", outside},
 		{"services: {web: {image: '${A:?set it}'}}", "A is missing a value: set it"},
 		{"services: {web: {imag: x}}", "imag"},

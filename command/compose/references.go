@@ -12,13 +12,13 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/compose-spec/compose-go/v2/dotenv"
 	"github.com/compose-spec/compose-go/v2/loader"
 	"github.com/compose-spec/compose-go/v2/schema"
 	"github.com/compose-spec/compose-go/v2/types"
 	"go.yaml.in/yaml/v4"
 
 	"cube/jobspec"
+	"cube/jobspec/shell"
 )
 
 // references resolves include and extends. compose-go would open their files by itself, so it never sees the names that
@@ -249,36 +249,31 @@ func (r *references) include(dir string, entry types.IncludeConfig) (any, error)
 	return map[string]any{"path": paths, "project_directory": projectDir, "env_file": env}, err
 }
 
-func (r *references) copyEnv(list []types.EnvFile) ([]any, error) {
-	const none = "/dev/null" // compose-go skips it on every system.
-	copies := []any{none}
+// copyEnv reads the env files of an included project, and returns the name of a file with their values.
+func (r *references) copyEnv(list []types.EnvFile) (string, error) {
 	values := map[string]string{}
 	for _, f := range list {
 		for i, path := range jobspec.EnvFileNames(filepath.ToSlash(f.Path), r.files.options.Namespace) {
-			if path == none {
-				continue
-			}
 			optional := i > 0 || !bool(f.Required)
-			if optional && !r.files.isFile(path) {
+			if path == "/dev/null" || (optional && !r.files.isFile(path)) { // Compose skips it on every system.
 				continue
 			}
 			text, err := r.files.readEnv(filepath.FromSlash(path))
 			if err != nil {
-				return nil, err
+				return "", err
 			}
-			// compose-go reads the copy itself, but it doesn't warn, and its errors quote the values.
-			file := envFile{name: r.files.shorten(path), text: text}
-			if err := file.parse(values, dotenv.LookupFn(r.variables.scope), r.variables.unset); err != nil {
-				return nil, err
+			if err := r.variables.parseEnv(path, text, "", values, shell.Lookup(r.variables.scope)); err != nil {
+				return "", err
 			}
-			copied, err := r.write(path, []byte(text))
-			if err != nil {
-				return nil, err
-			}
-			copies = append(copies, copied)
 		}
 	}
-	return copies, nil
+	// compose-go only takes variables from a file. In this form, its parser has nothing to interpret.
+	escape := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "$", "$$")
+	var text bytes.Buffer
+	for name, value := range values {
+		fmt.Fprintf(&text, "%s=\"%s\"\n", name, escape.Replace(value))
+	}
+	return r.write(list[0].Path, text.Bytes())
 }
 
 func (r *references) copyCompose(s source) (string, error) {

@@ -3,7 +3,6 @@ package compose
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -11,6 +10,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"cube/api/brief"
+	"cube/jobspec/shell"
 )
 
 // unsetVariables collects what Compose warns about: variables that are not set, and so count as empty. Compose names
@@ -25,29 +25,10 @@ func newUnsetVariables() *unsetVariables {
 	return &unsetVariables{names: map[string]bool{}, texts: map[string]bool{}}
 }
 
-// unsetIn returns the variables that Compose would warn about when it expands a text. It doesn't warn about those that
-// may be unset, as in ${NAME:-default}. A lookup only gets the name, so these are told apart by a prefix.
-func unsetIn(text string, lookup template.Mapping, expand func(string, template.Mapping)) (names []string) {
-	if !strings.Contains(text, "$") {
-		return nil
-	}
-	const optional = "__cube_optional_"
-	text = regexp.MustCompile(`\$\{([A-Za-z_]\w*:?[-+?])`).ReplaceAllString(text, "$${"+optional+"$1")
-	expand(text, func(name string) (string, bool) {
-		name, isOptional := strings.CutPrefix(name, optional)
-		value, set := lookup(name)
-		if !set && !isOptional {
-			names = append(names, name)
-		}
-		return value, set
-	})
-	return names
-}
-
-// noteText notes the variables that a valid text in a Compose file lacks.
+// noteText notes the variables of a valid text in a Compose file that Compose would warn about. It doesn't warn about
+// those that may be unset, as in ${NAME:-default}.
 func (u *unsetVariables) noteText(text string, lookup template.Mapping) {
-	expand := func(text string, lookup template.Mapping) { _, _ = template.Substitute(text, lookup) }
-	for _, name := range unsetIn(text, lookup, expand) {
+	for _, name := range shell.Unset(text, shell.Lookup(lookup)) {
 		if strings.Contains(text, "${"+name+"}") { // Without braces, even $HOME may be a password.
 			u.names[name] = true
 		} else {

@@ -260,8 +260,7 @@ func (v *variables) readFile(f types.EnvFile, found map[string]convert.HiddenVal
 		for name, earlier := range found {
 			values[name] = earlier.Value
 		}
-		file := envFile{name: v.files.shorten(path), text: text, format: f.Format}
-		if err := file.parse(values, lookup, v.unset); err != nil {
+		if err := v.parseEnv(path, text, f.Format, values, lookup); err != nil {
 			return err
 		}
 		// A task file parses an env file on its own, without other variables. So only record this file as a value's
@@ -279,4 +278,21 @@ func (v *variables) readFile(f types.EnvFile, found map[string]convert.HiddenVal
 		}
 	}
 	return nil
+}
+
+// parseEnv adds the values of .env, an env_file or a label_file to values. Any of them may be a secret, and what looks
+// like the name of a variable may be the rest of a password with a $. So messages only name the file, line and key.
+func (v *variables) parseEnv(path, text, format string, values map[string]string, lookup shell.Lookup) error {
+	name := v.files.shorten(path)
+	if format != "" && format != "raw" {
+		return fmt.Errorf("%s: unknown format %.40q: use raw, or remove it", name, format)
+	}
+	parser := shell.EnvParser{Lookup: lookup, Raw: format == "raw", OnUnset: func(line int, key string) {
+		v.unset.notePlace(fmt.Sprintf("%s:%d: %s", name, line, key), "put the value in single quotes")
+	}}
+	_, err := parser.Parse(text, values)
+	if invalid, ok := errors.AsType[*shell.LineError](err); ok {
+		return fmt.Errorf("%s:%d: %w", name, invalid.Line, invalid.Err)
+	}
+	return err
 }

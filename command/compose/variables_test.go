@@ -8,10 +8,7 @@ import (
 	"testing"
 
 	"github.com/compose-spec/compose-go/v2/cli"
-	"github.com/compose-spec/compose-go/v2/dotenv"
-	"github.com/google/go-cmp/cmp"
 	"github.com/sirupsen/logrus"
-	"pgregory.net/rapid"
 
 	"cube/api"
 	"cube/jobspec"
@@ -81,10 +78,10 @@ func TestWarningsAreThoseOfComposeWithoutSecrets(t *testing.T) {
 func TestErrorsAboutVariablesShowNoSecrets(t *testing.T) {
 	const web = "services: {web: {image: x}}\n"
 	for _, c := range [][2]string{
-		{web + "-- .env --\nA=1\nPW=pa${hush", ".env:2: the line is invalid"},
-		{web + "-- .env --\nPW=pa${hush?hush}", ".env:1: PW requires a variable"},
+		{web + "-- .env --\nA=1\nPW=pa${hush", `.env:2: "${" does not start a valid reference`},
+		{web + "-- .env --\nPW=pa${hush?hush}", `.env:1: "$" refers to a variable that is not set`},
 		{web + "-- .env --\nPW=${KEY:?ask Ann}", ".env:1: required variable KEY is missing a value: ask Ann"},
-		{"include: [sub/a.yml]\n-- sub/a.yml --\n" + web + "-- sub/.env --\nPW=${hush", "sub/.env:1: the line"},
+		{"include: [sub/a.yml]\n-- sub/a.yml --\n" + web + "-- sub/.env --\nPW=${hush", `sub/.env:1: "${"`},
 		{"services: {web: {image: x, environment: {PW: 'pa${hush'}}}", "services.web.environment.PW: a ${ starts"},
 		{"services: {web: {image: '${A:?not $B}'}}\n-- .env --\nA=\nB=hush", "A is missing a value: not ${B}"},
 	} {
@@ -128,23 +125,4 @@ SET=1
 			t.Errorf("%s: got %v without %v", task.Name, task.Env, unset)
 		}
 	}
-}
-
-// TestEntriesParseLikeTheWholeFile compares with compose-go, for texts in which it is hard to see where a value ends.
-func TestEntriesParseLikeTheWholeFile(t *testing.T) {
-	piece := rapid.SampledFrom([]string{"A=", "\nB=", "\nC: ", "\nexport A=", "\n", "\r\n", "A", " ", "'", `"`, `\`,
-		"#", "$A", "${B:-x}", "$$", "='a\nb'", "=\"a\n$B\""})
-	none := func(string) (string, bool) { return "", false }
-	rapid.Check(t, func(t *rapid.T) {
-		text := strings.Join(rapid.SliceOfN(piece, 0, 12).Draw(t, "pieces"), "") + "\n"
-		want, wantErr := dotenv.ParseWithLookup(strings.NewReader(text), none)
-		got := map[string]string{}
-		err := envFile{text: text}.parse(got, none, newUnsetVariables())
-		if (err == nil) != (wantErr == nil) {
-			t.Fatalf("%q: got %v, want %v", text, err, wantErr)
-		}
-		if diff := cmp.Diff(want, got); err == nil && diff != "" {
-			t.Fatalf("%q (-want +got)\n%s", text, diff)
-		}
-	})
 }

@@ -14,6 +14,8 @@ import (
 
 	"github.com/moby/patternmatcher"
 	"github.com/moby/patternmatcher/ignorefile"
+
+	"cube/api/textfile"
 )
 
 const ignoreFile = ".dockerignore"
@@ -128,6 +130,7 @@ func (b *Build) copyText(from, to string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	text = textfile.Decode(text) // Docker would take an ignore file in UTF-16 for one that excludes nothing.
 	return text, os.WriteFile(to, text, 0o644)
 }
 

@@ -6,12 +6,14 @@ import (
 	"path/filepath"
 	"slices"
 
+	"cube/api/textfile"
 	"cube/internal/protocol/identity"
 	"cube/internal/protocol/seal"
 )
 
-// maxCredentialFile is the size up to which a file is searched for a token or a recovery key. It leaves room for notes.
-const maxCredentialFile = 2 << 10
+// maxCredentialFile is the size up to which a file is searched for a token or a recovery key. It leaves room for notes,
+// also in UTF-16.
+const maxCredentialFile = 4 << 10
 
 // MarkCredentials keeps these files out of builds and uploaded directories, whatever they look like.
 func (r *Root) MarkCredentials(paths []string) {
@@ -39,7 +41,7 @@ func looksLikeCredential(path string, info fs.FileInfo) bool {
 		return false
 	}
 	text, _ := os.ReadFile(path) // Copying the file reports the error.
-	return HasCredential(string(text))
+	return HasCredential(textfile.Decode(string(text)))
 }
 
 // HasCredential reports whether text contains a Cube token or a recovery key.

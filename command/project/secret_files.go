@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/api/textfile"
 )
 
 // privateKey matches the start of a key, also within JSON or YAML, but not source code that only mentions one.
@@ -63,6 +64,7 @@ func isSecret(file string, size int64) (bool, error) {
 		return false, nil
 	}
 	content, err := os.ReadFile(file)
+	content = textfile.Decode(content)
 	return extension == ".key" || privateKey.Match(content) || HasCredential(string(content)), err
 }
 

@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
-	"strings"
 
 	"cube/api"
 	"cube/api/brief"
@@ -44,18 +43,11 @@ type builtImages []builtImage
 func (p *Project) buildImages(ctx context.Context, nodes api.Nodes,
 	pushTo api.Cluster) (images builtImages, err error) {
 	s, sub, files := p.s, &p.Submission, &p.inputs.Files
-	if !slices.ContainsFunc(sub.TaskFiles(), mayNeedImages) {
-		return nil, nil // Skip parsing, which is slow for large files.
-	}
-	file, err := jobspec.ParseSubmission(*sub)
-	if err != nil {
-		return nil, nil // The servers will report this error when the file is submitted.
-	}
-	if err := files.checkPreviews(file.Jobs); err != nil {
+	if err := files.checkPreviews(p.Jobs); err != nil {
 		return nil, err
 	}
 	defer files.noteLeftOut(s)
-	builds, err := p.prepareBuilds(ctx, file.Jobs)
+	builds, err := p.prepareBuilds(ctx, p.Jobs)
 	if err != nil {
 		return nil, err
 	}
@@ -64,11 +56,11 @@ func (p *Project) buildImages(ctx context.Context, nodes api.Nodes,
 			return nil, cli.Failed(err, "running %q", p.source.Name())
 		}
 	}
-	images, err = p.packSeeds(ctx, file.Jobs, pushTo != nil)
+	images, err = p.packSeeds(ctx, p.Jobs, pushTo != nil)
 	if err != nil {
 		return images, cli.Failed(err, "reading %q", sub.FileName)
 	}
-	artifacts, err := p.packArtifacts(ctx, file.Jobs)
+	artifacts, err := p.packArtifacts(ctx, p.Jobs)
 	images = append(images, artifacts...)
 	if err != nil {
 		return images, cli.Failed(err, "packing artifacts")
@@ -484,13 +476,4 @@ func (p *Project) buildAndPush(ctx context.Context, cluster api.Cluster) error {
 		return cli.Failed(err, "running %q", p.source.Name())
 	}
 	return nil
-}
-
-// mayNeedImages reports whether a task file may have a build, an artifact or a seed. It doesn't parse the file.
-func mayNeedImages(f api.SubmittedFile) bool {
-	if len(f.Files) > 0 {
-		return true
-	}
-	return strings.Contains(f.Source, "build") || strings.Contains(f.Source, "artifact") ||
-		strings.Contains(f.Source, "seed")
 }

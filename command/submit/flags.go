@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"cube/api"
@@ -57,17 +58,20 @@ func (t *Flags) Read(ctx context.Context, s *cli.Session, source Source) (*Proje
 	}
 	sub := &p.Submission
 	sub.Directory = sub.Set
-	mayHaveData := strings.Contains(sub.Source, "volume") || strings.Contains(sub.Source, "host_paths")
 	switch {
 	case p.isCompose():
 		sub.Directory = p.compose.origin.name()
-	case sub.Set == "" && cli.IsFile(sub.FileName) && mayHaveData: // Asking Git takes time.
+	case sub.Set == "" && cli.IsFile(sub.FileName) && slices.ContainsFunc(p.Jobs, mountsData): // Asking Git takes time.
 		sub.Directory = originOf(ctx, s, filepath.Dir(sub.FileName)).name()
 	}
 	sub.Repository = currentRepository(ctx, s, sub.FileName)
 	sub.From = t.from
 	sub.Set = cmp.Or(t.set, sub.Set)
 	return p, nil
+}
+
+func mountsData(j *api.Job) bool {
+	return slices.ContainsFunc(j.Tasks, func(t *api.Task) bool { return len(t.Mounts()) > 0 || t.KeepsData() })
 }
 
 // Repeat reconstructs the flags, the namespace and the file for a suggested command, with a leading space.

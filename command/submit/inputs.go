@@ -5,7 +5,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"maps"
 	"path"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"cube/api"
+	"cube/api/textfile"
 	"cube/command/cli"
 	"cube/internal/protocol/identity"
 	"cube/jobspec"
@@ -58,11 +58,9 @@ func (v *Inputs) withholdSecrets(s *cli.Session) {
 func (v *Inputs) complete(s *cli.Session, sub *api.Submission, name string) (err error) {
 	warnAboutTokens(s.Meta, sub.FileName, []byte(sub.Source))
 	sub.Namespace = s.Flags.Namespace
-	if strings.Contains(sub.Source, "file") { // Otherwise skip parsing, which is slow for large files.
-		sub.Files, err = jobspec.ReadFiles(*sub, v.Files.reader(sub.FileName))
-		if err != nil {
-			return cli.Failed(err, "reading %q", name)
-		}
+	sub.Files, err = jobspec.ReadFiles(*sub, v.Files.reader(sub.FileName))
+	if err != nil {
+		return cli.Failed(err, "reading %q", name)
 	}
 	if err := v.checkDotEnv(*sub); err != nil {
 		return cli.Failed(err, "reading %q", name)
@@ -168,12 +166,9 @@ func (v *Inputs) readVariables(path string) (map[string]string, error) {
 		return nil, err
 	}
 	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(f, api.MaxSourceBytes+1))
+	b, err := textfile.Read(f, api.MaxSourceBytes)
 	if err != nil {
 		return nil, cli.PlainPathError(err)
-	}
-	if len(b) > api.MaxSourceBytes {
-		return nil, fmt.Errorf("the file is too large: the limit is %d bytes", api.MaxSourceBytes)
 	}
 	return jobspec.ParseVariables(b, path)
 }

@@ -6,7 +6,6 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/command/cli"
-	"cube/jobspec"
 )
 
 // olderCommitWarnings warns if the project would take a job back to an ancestor of the commit that it runs. The servers
@@ -15,12 +14,8 @@ func (p *Project) olderCommitWarnings(ctx context.Context, cluster api.Cluster) 
 	if p.Submission.Commit == nil {
 		return nil
 	}
-	file, err := jobspec.ParseSubmission(p.Submission)
-	if err != nil {
-		return nil // The servers report it.
-	}
 	compared := map[[2]string]bool{}
-	for _, j := range file.Jobs {
+	for _, j := range p.Jobs {
 		running, next := commitOfJob(ctx, cluster, j.Name), p.Submission.Commit
 		if from := p.Submission.From; from != "" { // A promotion deploys the code of another namespace.
 			next = commitOfJob(ctx, cluster, api.ResolveName(from, api.ShortName(j.Name)))

@@ -8,12 +8,16 @@ import (
 	"cube/api"
 	"cube/command/cli"
 	"cube/command/compose"
+	"cube/jobspec"
 )
 
 // Project is a task file, a directory of them or a Compose project that a command has read. It holds what the steps
 // of a submission learn, for the steps that follow.
 type Project struct {
 	Submission api.Submission
+	// Jobs are those of the submission as it was read. If it is invalid, there are none, and Invalid says why.
+	Jobs    []*api.Job
+	Invalid error
 
 	s        *cli.Session
 	source   Source
@@ -34,6 +38,11 @@ func Read(ctx context.Context, s *cli.Session, inputs *Inputs, source Source) (*
 	p.Submission, err = p.read(ctx)
 	if err != nil {
 		return nil, err
+	}
+	file, err := jobspec.ParseSubmission(p.Submission)
+	p.Invalid = err
+	if err == nil {
+		p.Jobs = file.Jobs
 	}
 	return p, nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/api/textfile"
 	"cube/command/cli"
 	"cube/command/project"
 	"cube/jobspec"
@@ -57,12 +58,10 @@ func (p *Files) readSource(stdin io.Reader, file Source) (name string, source []
 		defer f.Close()
 		in, name = f, path
 	}
-	source, err = io.ReadAll(io.LimitReader(in, api.MaxSourceBytes+1))
+	source, err = textfile.Read(in, api.MaxSourceBytes)
 	switch {
 	case err != nil:
 		err = cli.PlainPathError(err)
-	case len(source) > api.MaxSourceBytes:
-		err = fmt.Errorf("the file is too large: the limit is %d bytes", api.MaxSourceBytes)
 	case len(bytes.TrimSpace(source)) == 0:
 		err = errors.New("the file is empty. Run 'cube task init' to create an example")
 	default:

@@ -56,8 +56,7 @@ func (c *compose) writeMounts() {
 	}
 }
 
-// mounts returns the service's mounts, including those from volumes_from. The recursion ends, because compose-go
-// rejects cycles.
+// mounts returns the service's mounts, including those from volumes_from.
 func (s *service) mounts(known map[*service][]serviceMount) []serviceMount {
 	out, done := known[s]
 	if done {
@@ -66,6 +65,7 @@ func (s *service) mounts(known map[*service][]serviceMount) []serviceMount {
 	for _, v := range s.spec.Volumes {
 		out = append(out, serviceMount{v, s, s})
 	}
+	known[s] = out // This ends a cycle, which the job's validation refuses.
 	for _, from := range s.spec.VolumesFrom {
 		name, mode, _ := strings.Cut(from, ":")
 		other := s.service(name)

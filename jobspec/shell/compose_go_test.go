@@ -1,6 +1,7 @@
 package shell_test
 
 import (
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/dotenv"
 	"github.com/compose-spec/compose-go/v2/template"
 	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/sirupsen/logrus"
 	"pgregory.net/rapid"
 
 	"cube/jobspec/shell"
@@ -75,6 +77,23 @@ func TestEnvFileAsCompose(t *testing.T) {
 		want, wantErr := dotenv.ParseWithLookup(strings.NewReader(text), lookup)
 		got := map[string]string{}
 		if _, err := shell.ParseEnvFile(text, got, lookup); err != nil || wantErr != nil || !maps.Equal(got, want) {
+			t.Fatalf("%q is %q (%v), but Compose says %q (%v)", text, got, err, want, wantErr)
+		}
+	})
+}
+
+// TestHardEnvFilesAsCompose uses texts in which it is hard to see where a value ends.
+func TestHardEnvFilesAsCompose(t *testing.T) {
+	logrus.SetOutput(io.Discard)
+	piece := rapid.SampledFrom([]string{"A=", "\nB=", "\nC: ", "\nexport A=", "\n", "A", " ", "'", `"`, `\`,
+		"#", "$A", "${B:-x}", "$$", "='a\nb'", "=\"a\n$B\""})
+	parser := shell.EnvParser{Lookup: lookup, OnUnset: func(int, string) {}}
+	rapid.Check(t, func(t *rapid.T) {
+		text := strings.Join(rapid.SliceOfN(piece, 0, 12).Draw(t, "pieces"), "") + "\n"
+		want, wantErr := dotenv.ParseWithLookup(strings.NewReader(text), lookup)
+		got := map[string]string{}
+		_, err := parser.Parse(text, got)
+		if (err == nil) != (wantErr == nil) || (err == nil && !maps.Equal(got, want)) {
 			t.Fatalf("%q is %q (%v), but Compose says %q (%v)", text, got, err, want, wantErr)
 		}
 	})

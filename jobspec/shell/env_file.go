@@ -6,51 +6,105 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+	"unicode/utf8"
+
+	"cube/api/textfile"
 )
 
-// ParseEnvFile reads NAME=value lines as Compose does, and adds them to env. A reference in a value is looked up with
-// lookup, and then in env. It returns the total size of the values, which references can make larger than text.
-func ParseEnvFile(text string, env map[string]string, lookup Lookup) (size int, err error) {
-	both := func(name string) (value string, set bool) {
-		value, set = lookup(name)
+// LineError is an error in an env file. Any part of a value may be secret, so it quotes none.
+type LineError struct {
+	Line int
+	Err  error
+}
+
+func (e *LineError) Error() string { return fmt.Sprintf("line %d: %v", e.Line, e.Err) }
+
+// EnvParser reads NAME=value lines as Compose does.
+type EnvParser struct {
+	// Lookup finds the variables that values refer to. Earlier lines are only searched after it.
+	Lookup Lookup
+	// OnUnset is told of each value that refers to a variable that is not set, and so counts as empty. If it is nil,
+	// such a value is an error.
+	OnUnset func(line int, key string)
+	// Raw takes the values as they stand, as 'docker run --env-file' does.
+	Raw bool
+}
+
+// ParseEnvFile is EnvParser.Parse with only a Lookup.
+func ParseEnvFile(saved string, env map[string]string, lookup Lookup) (size int, err error) {
+	return EnvParser{Lookup: lookup}.Parse(saved, env)
+}
+
+// Parse adds a file's values to env. It returns their total size, which references can make larger than the file. An
+// error is a *LineError.
+func (p EnvParser) Parse(saved string, env map[string]string) (size int, _ error) {
+	rest := textfile.Decode(saved)
+	line := 1
+	for rest != "" {
+		e, err := p.readEntry(rest, env)
+		size += len(e.value)
+		switch {
+		case size > maxText:
+			err = errTooLarge
+		case !utf8.ValidString(e.name+e.value) || strings.Contains(e.name+e.value, "\x00"):
+			err = errors.New("it is not UTF-8 text: save the file as UTF-8")
+		}
+		if err != nil {
+			return size, &LineError{line, err}
+		}
+		if e.set {
+			env[e.name] = e.value
+		}
+		if e.lacksVariable {
+			p.OnUnset(line, e.name)
+		}
+		line += strings.Count(rest[:len(rest)-len(e.rest)], "\n")
+		rest = e.rest
+	}
+	return size, nil
+}
+
+// entry is a line of an env file, or the lines of a value in quotes.
+type entry struct {
+	name, value   string
+	set           bool
+	lacksVariable bool
+	rest          string // the text that follows
+}
+
+func (p EnvParser) readEntry(text string, env map[string]string) (e entry, err error) {
+	text = strings.TrimLeftFunc(text, func(r rune) bool { return r != '\n' && unicode.IsSpace(r) })
+	line, next, _ := strings.Cut(text, "\n")
+	e.rest = next
+	if line == "" || line[0] == '#' {
+		return e, nil
+	}
+	var valueStart int
+	if p.Raw {
+		e.name, e.value, e.set = strings.Cut(line, "=")
+	} else {
+		e.name, valueStart, err = readName(line)
+	}
+	if err != nil || e.set {
+		return e, err
+	}
+	if valueStart == 0 { // A name by itself passes a variable on.
+		e.value, e.set = p.Lookup(e.name)
+		return e, nil
+	}
+	s := substitution{lookup: func(name string) (value string, set bool) {
+		value, set = p.Lookup(name)
 		if !set {
 			value, set = env[name]
 		}
 		return value, set
+	}}
+	if p.OnUnset != nil {
+		s.onUnset = func(string) { e.lacksVariable = true }
 	}
-	rest := strings.TrimPrefix(text, "\uFEFF")
-	for {
-		rest = strings.TrimLeftFunc(rest, unicode.IsSpace)
-		if rest == "" {
-			return size, nil
-		}
-		start := len(text) - len(rest)
-		line, next, _ := strings.Cut(rest, "\n")
-		if line[0] == '#' {
-			rest = next
-			continue
-		}
-		var value string
-		name, valueStart, err := readName(line)
-		set := true
-		switch {
-		case err == nil && valueStart == 0: // A name by itself passes a variable on.
-			value, set = lookup(name)
-			rest = next
-		case err == nil:
-			value, rest, err = readValue(rest[valueStart:], both)
-		}
-		size += len(value)
-		if size > maxText {
-			err = errTooLarge
-		}
-		if err != nil {
-			return size, fmt.Errorf("line %d: %w", 1+strings.Count(text[:start], "\n"), err)
-		}
-		if set {
-			env[name] = value
-		}
-	}
+	e.set = true
+	e.value, e.rest, err = readValue(text[valueStart:], s)
+	return e, err
 }
 
 // readName returns the name that a line sets, and the index at which its value starts, or 0 if there is no value.
@@ -66,13 +120,13 @@ func readName(line string) (name string, valueStart int, err error) {
 		return !unicode.IsLetter(r) && !unicode.IsNumber(r) && !strings.ContainsRune("_.-[]", r)
 	}
 	if len(fields) != 1 || strings.ContainsFunc(fields[0], invalid) {
-		return "", 0, errors.New("must be in the form NAME=value")
+		return line, 0, errors.New("must be in the form NAME=value")
 	}
 	return fields[0], valueStart, nil
 }
 
 // readValue reads the value at the start of s. A quoted value can span several lines.
-func readValue(s string, lookup Lookup) (value, rest string, err error) {
+func readValue(s string, variables substitution) (value, rest string, err error) {
 	s = strings.TrimLeft(s, " \t\r")
 	if strings.HasPrefix(s, "'") { // Nothing is substituted in single quotes.
 		return unquote(s)
@@ -87,11 +141,27 @@ func readValue(s string, lookup Lookup) (value, rest string, err error) {
 		value, _, _ = strings.Cut(value, " #")
 		value = strings.TrimRightFunc(value, unicode.IsSpace)
 	}
-	value, err = Substitute(value, lookup)
+	if err := checkRequirement(value, variables.lookup); err != nil {
+		return "", rest, err
+	}
+	value, err = variables.expand(value, 0)
 	if errors.Is(err, errUnset) || errors.Is(err, errReference) {
 		err = fmt.Errorf(`%w; to keep a "$", put the value in single quotes`, err)
 	}
 	return value, rest, err
+}
+
+// checkRequirement explains a value that is nothing but ${NAME:?message}. Such a name is no piece of a password.
+func checkRequirement(value string, lookup Lookup) error {
+	parts, _ := Scan(value)
+	if len(parts) != 1 || !strings.HasSuffix(parts[0].Operator, "?") || strings.Contains(parts[0].Word, "$") {
+		return nil
+	}
+	if _, err := Substitute(value, lookup); err == nil {
+		return nil
+	}
+	text := "required variable " + parts[0].Name + " is missing a value: " + parts[0].Word
+	return errors.New(strings.TrimSuffix(text, ": "))
 }
 
 // unquote reads the quoted text at the start of s. In single quotes, only the quote itself can be escaped.

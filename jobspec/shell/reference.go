@@ -1,5 +1,5 @@
 // Package shell reads the parts of shell syntax that Docker Compose uses: references to variables, command lines and
-// env files. Tests in package convert compare it with Compose's own code.
+// env files. Its tests compare it with Compose's own code.
 //
 // Its input may be secret, so errors never quote it.
 package shell
@@ -128,16 +128,30 @@ var (
 )
 
 // Substitute replaces the references in s. Where Compose would warn that a variable is not set and use "", it fails.
-func Substitute(s string, lookup Lookup) (string, error) { return substitute(s, lookup, 0) }
+func Substitute(s string, lookup Lookup) (string, error) {
+	return substitution{lookup: lookup}.expand(s, 0)
+}
 
-func substitute(s string, lookup Lookup, depth int) (string, error) {
+// Unset returns the variables that Compose would warn about when it replaces the references in s.
+func Unset(s string, lookup Lookup) (names []string) {
+	note := func(name string) { names = append(names, name) }
+	_, _ = substitution{lookup, note}.expand(s, 0) // An invalid text has none.
+	return names
+}
+
+type substitution struct {
+	lookup  Lookup
+	onUnset func(name string) // if it isn't nil, a variable that is not set counts as empty
+}
+
+func (v substitution) expand(s string, depth int) (string, error) {
 	parts, ok := Scan(s)
 	if !ok || depth > maxDepth {
 		return "", errReference
 	}
 	var out strings.Builder
 	for _, p := range parts {
-		text, err := p.value(lookup, depth)
+		text, err := v.value(p, depth)
 		if err != nil {
 			return "", err
 		}
@@ -149,20 +163,22 @@ func substitute(s string, lookup Lookup, depth int) (string, error) {
 	return out.String(), nil
 }
 
-func (p Part) value(lookup Lookup, depth int) (string, error) {
+func (v substitution) value(p Part, depth int) (string, error) {
 	if p.Name == "" {
 		return p.Literal, nil
 	}
-	value, set := lookup(p.Name)
+	value, set := v.lookup(p.Name)
 	operator, needsText := strings.CutPrefix(p.Operator, ":")
 	if needsText && value == "" {
 		set = false
 	}
 	switch {
 	case operator == "+" && set, operator == "-" && !set:
-		return substitute(p.Word, lookup, depth+1)
+		return v.expand(p.Word, depth+1)
 	case operator == "+":
 		return "", nil
+	case !set && operator == "" && v.onUnset != nil:
+		v.onUnset(p.Name)
 	case !set:
 		return "", errUnset
 	}

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"os"
@@ -17,6 +16,7 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
+	"cube/api/textfile"
 	"cube/internal/lib/version"
 )
 
@@ -71,12 +71,9 @@ func ReadFile(setting, path string) ([]byte, error) {
 		return nil, fmt.Errorf("%s: %w", setting, err)
 	}
 	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxFileSize+1))
+	text, err := textfile.Read(f, maxFileSize)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", setting, err)
-	}
-	if len(text) > maxFileSize {
-		return nil, fmt.Errorf("%s: %s is larger than %d bytes", setting, path, maxFileSize)
+		return nil, fmt.Errorf("%s: %s: %w", setting, path, err)
 	}
 	return text, nil
 }
