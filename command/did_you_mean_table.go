@@ -64,7 +64,6 @@ func guesses() []guess {
 		{typed: "run -build, run -no-build, run -wait", advice: "'cube run' builds what has changed, and waits until it is healthy"},
 		{typed: "run -force, run -force-recreate", advice: "To replace instances that haven't changed, run 'cube restart JOB'"},
 		{typed: "run -remove-orphans", command: "-prune"},
-		{typed: "run -env-file", advice: "A Compose project reads .env by itself. For a task file's variables, use -var-file"},
 		{typed: "run -p, run -publish, run -image, run -name, run -v",
 			advice: "Images, ports and volumes go into a task file. To create one, run 'cube task init'"},
 

@@ -142,7 +142,7 @@ func (p *parser) sensitiveInputs(x hclsyntax.Expression) map[string]string {
 		if !ok {
 			return nil
 		}
-		if v := p.variables[name]; v != nil && v.sensitive {
+		if v := p.variables[name]; v != nil && v.sensitive && !v.isLeftEmpty() {
 			values[name] = p.inputs[name]
 		}
 		return nil
@@ -160,6 +160,13 @@ func (p *parser) checkDefaultAllowed(v *variable, name string, at hcl.Range) boo
 	}
 	return !v.sensitive
 }
+
+// isLeftEmpty reports whether a variable has no value but its empty default, which is no secret.
+func (v *variable) isLeftEmpty() bool {
+	return v.defaultValue != cty.NilVal && v.value != cty.NilVal && isEmptyText(v.value)
+}
+
+func isEmptyText(v cty.Value) bool { return v.RawEquals(cty.StringVal("")) }
 
 // errorDetail formats err as a message suffix. It returns "" for sensitive variables, to avoid leaking their values.
 func errorDetail(err error, secret bool) string {

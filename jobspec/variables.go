@@ -80,7 +80,7 @@ func (p *parser) declareDefault(v *variable, name string, a *hclsyntax.Attribute
 		return
 	case defaultValue.IsNull():
 		p.addf(a.Expr.Range(), "default must not be null; remove it to make the variable required")
-	case p.checkDefaultAllowed(v, name, a.NameRange):
+	case isEmptyText(defaultValue) || p.checkDefaultAllowed(v, name, a.NameRange):
 		if v.typ == cty.NilType {
 			v.typ, ok = inferType(defaultValue)
 			if !ok {
@@ -134,7 +134,7 @@ func (p *parser) setVariables() {
 			p.addf(v.rng,
 				"variable %q has no value; set it with -var %s=..., in a -var-file, or with CUBE_VAR_%s in the environment", name, name, name)
 		}
-		if v.sensitive && !v.missing {
+		if v.sensitive && !v.missing && !v.isLeftEmpty() {
 			v.value = markSensitive(v.value)
 		}
 	}

@@ -112,6 +112,25 @@ func parse(text string) (roots []*yaml.Node, _ error) {
 	}
 }
 
+// literals returns the numbers and booleans of the Compose files, as compose-go turns them into text.
+func (f *files) literals() map[string]bool {
+	found := map[string]bool{}
+	var visit func(n *yaml.Node)
+	visit = func(n *yaml.Node) {
+		var value any
+		if n.Kind == yaml.ScalarNode && n.ShortTag() != "!!str" && n.Decode(&value) == nil {
+			found[fmt.Sprint(value)] = true
+		}
+		for _, child := range n.Content {
+			visit(child)
+		}
+	}
+	for _, d := range f.documents {
+		visit(d.root)
+	}
+	return found
+}
+
 // position returns where the longest prefix of a key is written. If several documents have that prefix, the last wins.
 func (f *files) position(key string) (file string, line int) {
 	file, line = f.documents[0].path, 1

@@ -40,6 +40,10 @@ type Options struct {
 	Variables map[string]string // these override Shell
 	Namespace string            // .env.NAMESPACE overrides .env
 	Profiles  []string          // if empty, COMPOSE_PROFILES applies
+	// EnvFiles take the place of .env, as with Compose's --env-file. Their names start at the working directory.
+	EnvFiles []File
+	// KeepVariables is for a task file that is saved, and so must follow later changes of the variables.
+	KeepVariables bool
 	// ReadCompose and ReadEnv read the two kinds of files, given their absolute paths. They decide what the project may
 	// read. Their errors must not include the path. ReadCompose also reads Dockerfiles.
 	ReadCompose, ReadEnv func(path string) (string, error)
@@ -51,7 +55,7 @@ type Options struct {
 	Warn func(text string)
 }
 
-// File is a Compose file.
+// File is a file that the user has named.
 type File struct{ Name, Text string }
 
 // Project is a loaded project.
@@ -174,6 +178,9 @@ func Load(ctx context.Context, o Options) (*Project, error) {
 	if len(p.Services) == 0 {
 		return nil, errors.New("the project has no services to run: add one, or choose a profile with -profile")
 	}
+	if o.KeepVariables {
+		l.variables.kept = refs.written(p)
+	}
 	if err := l.variables.resolve(p); err != nil {
 		return nil, err
 	}
@@ -181,8 +188,9 @@ func Load(ctx context.Context, o Options) (*Project, error) {
 	secretFiles := l.secretFiles(p)
 	p = p.WithoutUnnecessaryResources()
 	return &Project{
-		Project: convert.Project{Project: p, Hidden: &l.variables.hidden, Refused: l.refusedIn(p),
-			HostPaths: l.hostPaths, Exists: o.Exists, ReadFile: o.ReadCompose, Position: l.files.position},
+		Project: convert.Project{Project: p, Hidden: &l.variables.hidden, Written: l.variables.kept,
+			Refused: l.refusedIn(p), HostPaths: l.hostPaths, Exists: o.Exists, ReadFile: o.ReadCompose,
+			Position: l.files.position},
 		Dir:         filepath.Dir(start[0].Filename),
 		MainFile:    filepath.Join(o.Dir, filepath.Base(start[0].Filename)),
 		Files:       slices.Sorted(maps.Keys(l.files.compose)),

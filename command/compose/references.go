@@ -30,6 +30,8 @@ type references struct {
 	numbered  []func() (any, error)
 	copies    map[source]string // A source keeps its copy, so that compose-go notices cycles.
 	originals map[string]string // by their copies
+	sources   []source          // in the order of their first use
+	located   map[source]string // the files of extends, by the name that a source in the directory has for them
 	refusal   error             // the first error, without compose-go's wrapping
 }
 
@@ -44,7 +46,8 @@ type source struct {
 const maxCopies = 1000
 
 func newReferences(f *files, v *variables) *references {
-	return &references{files: f, variables: v, copies: map[source]string{}, originals: map[string]string{}}
+	return &references{files: f, variables: v, copies: map[source]string{}, originals: map[string]string{},
+		located: map[source]string{}}
 }
 
 func (r *references) close() {
@@ -72,6 +75,9 @@ func (r *references) rewrite(s source) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	if !slices.Contains(r.sources, s) {
+		r.sources = append(r.sources, s)
+	}
 	changed := false
 	for _, root := range roots {
 		includes, err := r.numberIncludes(s, root)
@@ -80,7 +86,11 @@ func (r *references) rewrite(s source) ([]byte, error) {
 		}
 		for _, n := range extendedFiles(root) {
 			name := n.Value
-			n.Value = r.number(func() (any, error) { return r.locate(s.dir, name) })
+			n.Value = r.number(func() (any, error) {
+				path, err := r.locate(s.dir, name)
+				r.located[source{path: name, dir: s.dir}] = path
+				return path, err
+			})
 			n.Style |= yaml.DoubleQuotedStyle
 			changed = true
 		}

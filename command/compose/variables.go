@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -22,29 +21,39 @@ const dotEnv = ".env"
 
 // variables substitutes a project's variables. Where a job can keep a value encrypted, it leaves a marker instead.
 type variables struct {
-	options Options
-	files   *files
-	values  map[string]string
-	origins map[string]string // the env files that set the values
-	hidden  convert.HiddenValues
+	options  Options
+	files    *files
+	values   map[string]string
+	origins  map[string]string // the env files that set the values
+	hidden   convert.HiddenValues
+	envFile  string          // where a variable that is not set would be, if a task file can read that file
+	readable map[string]bool // the env files that give a task file the same values
 
 	scope     template.Mapping // the variables of the file that compose-go is reading
 	marked    string           // the text of the last substitution, with markers
 	written   map[string]bool  // the values that the hooks have seen, so that they need no further hiding
+	literals  map[string]bool  // YAML's numbers and booleans, which the hooks never see
 	fromShell map[string]bool
 	unset     *unsetVariables
+
+	// These are only for Options.KeepVariables.
+	texts map[string]string // the texts with variables, and what they are with markers
+	kept  map[string][]convert.Written
 }
 
 func newVariables(o Options, f *files, dir string) (*variables, error) {
 	v := &variables{options: o, files: f, values: map[string]string{}, origins: map[string]string{},
-		written: map[string]bool{}, fromShell: map[string]bool{}, unset: newUnsetVariables()}
+		readable: map[string]bool{}, written: map[string]bool{}, fromShell: map[string]bool{},
+		unset: newUnsetVariables(), texts: map[string]string{}}
 	maps.Copy(v.values, o.Shell)
 	maps.Copy(v.values, o.Variables)
-	named := v.setting("COMPOSE_ENV_FILES")
 	found := map[string]convert.HiddenValue{}
-	for name := range strings.SplitSeq(cmp.Or(named, dotEnv), ",") {
-		if err := v.readFile(types.EnvFile{Path: absolute(dir, name), Required: named != ""}, found, nil); err != nil {
+	for _, file := range v.projectFiles(dir) {
+		if err := v.readFile(file, found, nil); err != nil {
 			return nil, err
+		}
+		if v.readable[file.Path] {
+			v.envFile = file.Path
 		}
 	}
 	for name, value := range found {
@@ -54,6 +63,23 @@ func newVariables(o Options, f *files, dir string) (*variables, error) {
 		}
 	}
 	return v, nil
+}
+
+// projectFiles returns the env files with the project's own variables.
+func (v *variables) projectFiles(dir string) (list []types.EnvFile) {
+	for _, named := range v.options.EnvFiles {
+		path := absolute(v.files.workingDir, filepath.Clean(named.Name))
+		v.files.env[path] = named.Text
+		list = append(list, types.EnvFile{Path: path, Required: true})
+	}
+	if len(list) > 0 {
+		return list
+	}
+	named := v.setting("COMPOSE_ENV_FILES")
+	for name := range strings.SplitSeq(cmp.Or(named, dotEnv), ",") {
+		list = append(list, types.EnvFile{Path: absolute(dir, name), Required: named != ""})
+	}
+	return list
 }
 
 // setting returns one of Compose's own variables.
@@ -68,13 +94,15 @@ func (v *variables) noteUse(name string) {
 	}
 }
 
-func (v *variables) hide(name, value string) string {
+func (v *variables) hide(name, value string) string { return v.hidden.Hide(v.describe(name, value)) }
+
+func (v *variables) describe(name, value string) convert.HiddenValue {
 	h := convert.HiddenValue{Name: name, Value: value}
 	if v.values[name] == value { // Otherwise, it belongs to an included project.
 		h.File = v.origins[name]
 		v.noteUse(name)
 	}
-	return v.hidden.Hide(h)
+	return h
 }
 
 func (v *variables) substitute(text string, lookup template.Mapping) (string, error) {
@@ -88,6 +116,11 @@ func (v *variables) substitute(text string, lookup template.Mapping) (string, er
 		return "", substitutionError(text, lookup)
 	}
 	v.unset.noteText(text, lookup)
+	if v.options.KeepVariables {
+		v.marked = v.markReferences(text, lookup)
+		v.texts[text] = v.marked
+		return plain, nil
+	}
 	v.marked, err = template.Substitute(text, func(name string) (string, bool) {
 		value, set := lookup(name)
 		return v.hide(name, value), set
@@ -111,13 +144,18 @@ func substitutionError(text string, lookup template.Mapping) error {
 	return errors.New("a ${ starts no valid variable: write ${NAME}, or $$ for a plain $")
 }
 
-func (v *variables) addHooks(h hooks) {
-	h.add(v.hideText, `services.*.environment.* services.*.labels.* services.*.build.args.* configs.*.content
+// These are the keys whose values a job can keep encrypted.
+const (
+	textKeys = `services.*.environment.* services.*.labels.* services.*.build.args.* configs.*.content
 		services.*.command.[] services.*.entrypoint.[] services.*.healthcheck.test services.*.healthcheck.test.[]
 		services.*.x-cube.backups.*.command.[] services.*.x-cube.routes.[].request_headers.*
-		services.*.x-cube.release.[] services.*.x-cube.release.command.[]`)
-	h.add(v.hideCommand, `services.*.command services.*.entrypoint
-		services.*.x-cube.release services.*.x-cube.release.command`)
+		services.*.x-cube.release.[] services.*.x-cube.release.command.[]`
+	commandKeys = `services.*.command services.*.entrypoint services.*.x-cube.release services.*.x-cube.release.command`
+)
+
+func (v *variables) addHooks(h hooks) {
+	h.add(v.hideText, textKeys)
+	h.add(v.hideCommand, commandKeys)
 }
 
 func (v *variables) hideText(plain string) (any, error) {
@@ -136,6 +174,9 @@ func (v *variables) hideCommand(line string) (any, error) {
 	var plain, marked types.ShellCommand
 	if err := plain.DecodeMapstructure(line); err != nil {
 		return nil, err
+	}
+	if v.options.KeepVariables && !v.hidden.SplitsAlike(v.marked) {
+		return []any{convert.CommandLine + v.marked}, nil
 	}
 	_ = marked.DecodeMapstructure(v.marked) // If this fails, all words are hidden.
 	words := make([]any, len(plain))
@@ -157,11 +198,12 @@ func (v *variables) hideCommand(line string) (any, error) {
 // the environment.
 func (v *variables) resolve(p *types.Project) error {
 	maps.Copy(v.values, p.Environment) // The project's name has been added.
+	v.literals = v.files.literals()
 	for _, name := range p.ServiceNames() {
 		s := p.Services[name]
-		s.Environment = v.revealNames(s.Environment)
+		s.Environment = v.revealNames(s.Environment, name, "environment")
 		if s.Build != nil {
-			s.Build.Args = v.revealNames(s.Build.Args)
+			s.Build.Args = v.revealNames(s.Build.Args, name, "build.args")
 		}
 		var labelFiles []types.EnvFile
 		for _, path := range s.LabelFiles {
@@ -175,9 +217,12 @@ func (v *variables) resolve(p *types.Project) error {
 		if err != nil {
 			return err
 		}
-		maps.Copy(labels, v.revealNames(s.Labels.ToMappingWithEquals()).ToMapping())
+		maps.Copy(labels, v.revealNames(s.Labels.ToMappingWithEquals(), name, "labels").ToMapping())
 		s.Labels = types.Labels(labels)
-		s.Environment = env.ToMappingWithEquals().OverrideBy(s.Environment)
+		s.EnvFiles = v.filesForTask(s)
+		if s.EnvFiles == nil {
+			s.Environment = env.ToMappingWithEquals().OverrideBy(s.Environment)
+		}
 		p.Services[name] = s
 	}
 	for name, secret := range p.Secrets {
@@ -194,8 +239,8 @@ func (v *variables) resolve(p *types.Project) error {
 }
 
 // revealNames returns the entries with visible names. It hides the values of those that only name a variable.
-func (v *variables) revealNames(entries types.MappingWithEquals) types.MappingWithEquals {
-	scalar := regexp.MustCompile(`^(\d{1,5}|true|false)$`) // Hooks never see YAML's numbers and booleans.
+func (v *variables) revealNames(entries types.MappingWithEquals, service, list string) types.MappingWithEquals {
+	passedOn := v.passedOn(service, list)
 	out := types.MappingWithEquals{}
 	for _, key := range slices.Sorted(maps.Keys(entries)) {
 		value := entries[key]
@@ -208,11 +253,14 @@ func (v *variables) revealNames(entries types.MappingWithEquals) types.MappingWi
 				rest += "=" + v.hidden.Reveal(*value)
 			}
 			value = new(v.hide(name, rest))
+		case passedOn[name] != "" && set:
+			value = new(passedOn[name])
 		case value == nil && set:
 			value = new(v.hide(name, known))
 		case value != nil:
-			repeatsEnvFile := fromFile && known == *value
-			unseenByHooks := !v.written[*value] && !scalar.MatchString(*value)
+			// It may be passed on, with a value that also stands in the file.
+			repeatsEnvFile := fromFile && known == *value && !v.options.KeepVariables
+			unseenByHooks := !v.written[*value] && !v.literals[*value]
 			if repeatsEnvFile || unseenByHooks {
 				value = new(v.hide(name, *value))
 			}
@@ -234,6 +282,9 @@ func (v *variables) readFiles(list []types.EnvFile, own types.Mapping, key strin
 	out := types.Mapping{}
 	for name, value := range found {
 		out[name] = v.hidden.Hide(value)
+		if v.options.KeepVariables { // An empty value may change too.
+			out[name] = v.hidden.Refer(value)
+		}
 	}
 	return out, nil
 }
@@ -267,14 +318,22 @@ func (v *variables) readFile(f types.EnvFile, found map[string]convert.HiddenVal
 		// origin if that gives the same value.
 		alone := map[string]string{}
 		_, aloneErr := shell.ParseEnvFile(text, alone, func(string) (string, bool) { return "", false })
+		readable := aloneErr == nil && f.Format == ""
 		for name, value := range values {
+			earlier, set := found[name]
+			own, inFile := alone[name]
+			if set && earlier.Value == value && !inFile {
+				continue
+			}
 			origin := ""
-			if aloneErr == nil && alone[name] == value {
+			if aloneErr == nil && inFile && own == value {
 				origin = f.Path
 			}
-			if earlier, set := found[name]; !set || earlier.Value != value {
-				found[name] = convert.HiddenValue{Name: name, Value: value, File: origin}
-			}
+			readable = readable && origin != ""
+			found[name] = convert.HiddenValue{Name: name, Value: value, File: origin}
+		}
+		if i == 0 {
+			v.readable[f.Path] = readable
 		}
 	}
 	return nil

@@ -58,7 +58,7 @@ func isComposeDirectory(dir string) bool {
 // composeOptions says how to read a Compose project. Like Compose's -f, naming a file leaves out the override file.
 func (v *Inputs) composeOptions(s *cli.Session, file Source) (compose.Options, error) {
 	o := compose.Options{Dir: file.Path, Shell: map[string]string{}, Variables: map[string]string{},
-		Namespace: s.Flags.Namespace, Profiles: v.profiles}
+		Namespace: s.Flags.Namespace, Profiles: v.profiles, KeepVariables: v.keepVariables}
 	if !cli.IsDirectory(file.Path) {
 		name, source, err := v.Files.readSource(s.Stdin, file)
 		if err != nil {
@@ -73,6 +73,13 @@ func (v *Inputs) composeOptions(s *cli.Session, file Source) (compose.Options, e
 	inside := filepath.Join(o.Dir, DefaultFile)
 	repository := v.Files.repository(inside)
 	o.Exists = repository.Exists
+	for _, path := range v.envFiles {
+		text, err := v.readNamed(path)
+		if err != nil {
+			return o, cli.Failed(err, "reading %q", path)
+		}
+		o.EnvFiles = append(o.EnvFiles, compose.File{Name: path, Text: string(text)})
+	}
 	o.ReadEnv = v.Files.reader(inside)
 	o.ReadCompose = func(path string) (string, error) { return readProjectFile(repository, path, api.MaxSourceBytes) }
 	for _, entry := range s.Environ() {

@@ -80,8 +80,8 @@ func (o *Converter) read(ctx context.Context, file Source) (*convert.Result, err
 			cli.Failed(errors.New("unknown file type. Use -from compose or -from nomad"), "converting %q", file.Path)
 	case kind != formatNomad:
 		return nil, fmt.Errorf("invalid -from %.40q: must be compose or nomad", kind)
-	case len(o.values)+len(o.varFiles)+len(o.profiles) > 0:
-		return nil, errors.New("-var, -var-file and -profile are for Compose projects: a Nomad job keeps its variables")
+	case len(o.values)+len(o.varFiles)+len(o.envFiles)+len(o.profiles) > 0:
+		return nil, errors.New("-var, -var-file, -env-file and -profile are for Compose projects: a Nomad job keeps its variables")
 	}
 	name, source, err := o.Files.readSource(o.Stdin, file)
 	if err != nil {
@@ -99,6 +99,7 @@ func (o *Converter) read(ctx context.Context, file Source) (*convert.Result, err
 }
 
 func (o *Converter) readCompose(ctx context.Context, file Source) (*convert.Result, error) {
+	o.keepVariables = true
 	p, err := o.loadCompose(ctx, o.Session, file)
 	if err != nil {
 		return nil, err
@@ -110,10 +111,6 @@ func (o *Converter) readCompose(ctx context.Context, file Source) (*convert.Resu
 	job, err := convert.Compose(&p.Project, convert.Options{FileName: p.MainFile, Dir: dir})
 	if err != nil {
 		return nil, cli.Failed(err, "converting %q", p.MainFile)
-	}
-	for _, name := range job.Unset {
-		job.Findings = append(job.Findings, convert.Finding{File: p.MainFile, Line: 1, What: "variable " + name,
-			Why: "the task file cannot read its value from an env file", Instead: "set " + variablePrefix + name})
 	}
 	for _, task := range cli.SortedKeys(job.Bases) {
 		for _, base := range slices.Compact(job.Bases[task]) {

@@ -25,18 +25,22 @@ const variablePrefix = "CUBE_VAR_"
 type Inputs struct {
 	values   cli.KeyValues
 	varFiles cli.StringList
+	envFiles cli.StringList
 	profiles cli.StringList
 	Files    Files
 
-	forCluster bool // the result is run or planned, so it may depend on what runs now
+	forCluster    bool // the result is run or planned, so it may depend on what runs now
+	keepVariables bool // see compose.Options
 }
 
-// Declare declares -var, -var-file, -profile and -allow-read.
+// Declare declares -var, -var-file, -env-file, -profile and -allow-read.
 func (v *Inputs) Declare(f *flag.FlagSet) {
 	v.values = cli.KeyValues{}
 	f.Var(v.values, "var", "Set a variable, as `name=value`. Can be repeated. Overrides -var-file and the environment.")
 	f.Var(&v.varFiles, "var-file",
 		"Read variables from a `file`, one name = value per line. Can be repeated. The last value wins.")
+	f.Var(&v.envFiles, "env-file",
+		"Read a Compose project's variables from this `file` instead of .env. Can be repeated. The last value wins.")
 	f.Var(&v.profiles, "profile", "Also run the services of the Compose profile with this `name`. Can be repeated.")
 	v.Files.Declare(f)
 }
@@ -94,6 +98,9 @@ func (v *Inputs) taskFileSubmission(s *cli.Session, file Source) (api.Submission
 	if len(v.profiles) > 0 {
 		return api.Submission{}, fmt.Errorf("-profile is for Compose projects, but %s is a task file", file.Path)
 	}
+	if len(v.envFiles) > 0 {
+		return api.Submission{}, fmt.Errorf("-env-file is for Compose projects, but %s is a task file: set env_file in it, or use -var-file", file.Path)
+	}
 	name, source, err := v.Files.ReadTaskFile(s.Stdin, file)
 	if err != nil {
 		return api.Submission{}, err
@@ -142,6 +149,9 @@ func (v *Inputs) repeatFlags(sub api.Submission) string {
 	for _, path := range v.varFiles {
 		out.WriteString(" -var-file " + cli.ShellQuote(path))
 	}
+	for _, path := range v.envFiles {
+		out.WriteString(" -env-file " + cli.ShellQuote(path))
+	}
 	for _, name := range v.profiles {
 		out.WriteString(" -profile " + cli.ShellQuote(name))
 	}
@@ -161,16 +171,21 @@ func (v *Inputs) repeatFlags(sub api.Submission) string {
 }
 
 func (v *Inputs) readVariables(path string) (map[string]string, error) {
+	text, err := v.readNamed(path)
+	if err != nil {
+		return nil, err
+	}
+	return jobspec.ParseVariables(text, path)
+}
+
+func (v *Inputs) readNamed(path string) ([]byte, error) {
 	f, err := v.Files.open(NamedSource(path))
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	b, err := textfile.Read(f, api.MaxSourceBytes)
-	if err != nil {
-		return nil, cli.PlainPathError(err)
-	}
-	return jobspec.ParseVariables(b, path)
+	text, err := textfile.Read(f, api.MaxSourceBytes)
+	return text, cli.PlainPathError(err)
 }
 
 // checkFileNamespaces returns an error if any job in the file has a namespace that conflicts with -namespace.

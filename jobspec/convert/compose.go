@@ -15,11 +15,15 @@ import (
 	"cube/jobspec"
 )
 
-// Project is a Compose project as compose-go has loaded it, with absolute paths and without env files.
+// Project is a Compose project as compose-go has loaded it, with absolute paths. A service only has env
+// files if its task must read them itself.
 type Project struct {
 	*types.Project
 	// Hidden has the values that the project's texts refer to.
 	Hidden *HiddenValues
+	// Written has the values with variables, by service, and under "" those outside the services. It is nil unless the
+	// task file must follow later changes of the variables.
+	Written map[string][]Written
 	// Refused lists the project's keys that match RefusedKeys.
 	Refused []string
 	// HostPaths has the sources of the bind mounts that are written as absolute paths.
@@ -35,7 +39,6 @@ type Project struct {
 // ComposeJob is the task file for a Compose project. Its Variables have the real values of the sensitive variables.
 type ComposeJob struct {
 	Result
-	Unset    []string          // the variables that the task file can't read from an env file
 	Tasks    map[string]string // by service
 	Volumes  map[string]string // the names that Compose gives the volumes in Docker, by their source in the task file
 	External map[string]bool   // the sources of the volumes that Compose would not create
@@ -68,10 +71,13 @@ type compose struct {
 	project   *Project
 	out       *ComposeJob
 	job       *node
-	services  []*service        // sorted by name
-	scheduled []*service        // those of them that have a schedule, and so a job of their own
-	variables map[int]string    // the names of the hidden values that are in use
-	owners    map[string]string // see claim
+	services  []*service // sorted by name
+	scheduled []*service // those of them that have a schedule, and so a job of their own
+	byName    map[string]*service
+	variables map[string]*variable // by label
+	visible   map[string]bool      // the names of the variables whose values the job shows
+	used      map[int]bool         // the markers that have been written for the current service
+	owners    map[string]string    // see claim
 	refusals  []string
 	spreads   bool // the services may run on different machines
 }
@@ -79,8 +85,18 @@ type compose struct {
 // Compose writes the task file that means the same as the project. If that is impossible, the error has a line for each
 // key that Cube can't honor.
 func Compose(p *Project, o Options) (*ComposeJob, error) {
+	c := translate(p, o, map[string]bool{})
+	for _, v := range c.variables {
+		if v.hidden && c.visible[v.Name] { // Its hidden uses were written before that was known.
+			return translate(p, o, c.visible).validate()
+		}
+	}
+	return c.validate()
+}
+
+func translate(p *Project, o Options, visible map[string]bool) *compose {
 	c := &compose{conversion: conversion{Options: o, draft: &node{isBlock: true, compact: true}}, project: p,
-		variables: map[int]string{}, owners: map[string]string{}}
+		byName: map[string]*service{}, variables: map[string]*variable{}, visible: visible, owners: map[string]string{}}
 	c.out = &ComposeJob{Result: Result{Variables: map[string]string{}}, Tasks: map[string]string{},
 		Volumes: map[string]string{}, External: map[string]bool{}, Bases: map[string][]BaseImage{},
 		project: p, draft: c.draft}
@@ -101,10 +117,13 @@ func Compose(p *Project, o Options) (*ComposeJob, error) {
 		s.task = s.job.block("task", c.claim("task", name, name, s.key), 0).named(s.key)
 		c.out.Tasks[name] = s.task.label
 		c.services = append(c.services, s)
+		c.byName[name] = s
 	}
 	for _, s := range c.services {
+		c.used = map[int]bool{}
 		s.resolveContainerName()
 		s.write()
+		s.written = c.used
 	}
 	c.writeMounts()
 	if c.spreads {
@@ -117,14 +136,17 @@ func Compose(p *Project, o Options) (*ComposeJob, error) {
 		s.task.dropEmpty("config", "resources")
 	}
 	c.writeMeta()
-	c.draft.children = append(c.draft.children, c.job)
+	jobs := []*node{c.job}
 	for _, s := range c.scheduled {
 		s.checkSchedule()
 		s.borrowVolumes()
-		c.draft.children = append(c.draft.children, s.job)
+		jobs = append(jobs, s.job)
 		c.out.Scheduled = append(c.out.Scheduled, s.job.label)
 	}
-	return c.validate()
+	c.keepVariables()
+	c.writeVariables()
+	c.draft.children = append(c.draft.children, jobs...)
+	return c
 }
 
 func (c *compose) validate() (_ *ComposeJob, err error) {
@@ -191,13 +213,6 @@ func (c *compose) relative(file string) string {
 // localPath returns the expression by which the task file refers to an absolute path.
 func (c *compose) localPath(file string) string { return quote(path.Join(c.Dir, c.relative(file))) }
 
-func (c *compose) service(name string) *service {
-	for _, s := range c.services {
-		if s.spec.Name == name {
-			return s
-		}
-	}
-	return nil
-}
+func (c *compose) service(name string) *service { return c.byName[name] }
 
 func sortedKeys[M ~map[string]V, V any](m M) []string { return slices.Sorted(maps.Keys(m)) }

@@ -1,21 +1,36 @@
 package convert
 
 import (
-	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 )
 
 // HiddenValues keeps the values of a project's variables out of the task file, which everybody who may see the job can
-// read. While the project is loaded, a marker stands for each value. Each marker later becomes a sensitive variable.
-type HiddenValues struct{ list []HiddenValue }
+// read. While the project is loaded, a marker stands for each value. Each marker later becomes a variable.
+type HiddenValues struct {
+	list  []HiddenValue
+	index map[HiddenValue]int
+}
 
 // HiddenValue is the value of a variable.
 type HiddenValue struct {
 	Name, Value string
-	File        string // the absolute path of the env file that sets it, if any
+	File        string // the absolute path of the env file that sets it, or that would
+	Unset       bool
+
+	// For a reference such as ${NAME:-word}, Result is what it stands for now. Word has markers.
+	Operator, Word, Result string
 }
+
+func (v HiddenValue) text() string {
+	if v.Operator == "" {
+		return v.Value
+	}
+	return v.Result
+}
+
+// CommandLine starts the only word of a command that the task file must split itself.
+const CommandLine = "\uFDD1"
 
 // markerEnd encloses an index in the list. It is not a valid character, and no separator in any of Compose's formats.
 const markerEnd = "\uFDD0"
@@ -25,9 +40,18 @@ func (h *HiddenValues) Hide(v HiddenValue) string {
 	if v.Value == "" {
 		return ""
 	}
-	i := slices.Index(h.list, v)
-	if i < 0 {
+	return h.Refer(v)
+}
+
+// Refer is like Hide, but also returns a marker for an empty value.
+func (h *HiddenValues) Refer(v HiddenValue) string {
+	i, known := h.index[v]
+	if !known {
+		if h.index == nil {
+			h.index = map[HiddenValue]int{}
+		}
 		i = len(h.list)
+		h.index[v] = i
 		h.list = append(h.list, v)
 	}
 	return markerEnd + strconv.Itoa(i) + markerEnd
@@ -36,10 +60,19 @@ func (h *HiddenValues) Hide(v HiddenValue) string {
 // Reveal replaces the markers in s with their values.
 func (h *HiddenValues) Reveal(s string) string {
 	var out strings.Builder
-	for _, p := range h.split(s, func(i int) part { return part{literal: h.list[i].Value} }) {
+	for _, p := range h.split(s, func(i int) part { return part{literal: h.list[i].text()} }) {
 		out.WriteString(p.literal)
 	}
 	return out.String()
+}
+
+// markers returns the indexes of the markers in s, and of those in their words.
+func (h *HiddenValues) markers(s string) (indexes []int) {
+	h.split(s, func(i int) part {
+		indexes = append(append(indexes, i), h.markers(h.list[i].Word)...)
+		return part{}
+	})
+	return indexes
 }
 
 func (h *HiddenValues) split(s string, marker func(index int) part) (out text) {
@@ -54,51 +87,4 @@ func (h *HiddenValues) split(s string, marker func(index int) part) (out text) {
 		}
 	}
 	return out
-}
-
-// expression returns a text of the project in HCL.
-func (c *compose) expression(s string) string {
-	return c.project.Hidden.split(s, func(i int) part { return part{expression: "var." + c.variable(i)} }).String()
-}
-
-func (c *compose) expressionList(texts []string) string {
-	var items []string
-	for _, s := range texts {
-		items = append(items, c.expression(s))
-	}
-	return list(items)
-}
-
-func (c *compose) expressionMap(texts map[string]string) (out []pair) {
-	for _, key := range sortedKeys(texts) {
-		out = append(out, pair{key: key, value: c.expression(texts[key])})
-	}
-	return out
-}
-
-// variable declares a hidden value at its first use, and returns its name.
-func (c *compose) variable(index int) string {
-	if name := c.variables[index]; name != "" {
-		return name
-	}
-	v := c.project.Hidden.list[index]
-	base := regexp.MustCompile(`^\d|\W|^$`).ReplaceAllString(v.Name, "_")
-	name := base
-	for n := 2; c.out.Variables[name] != "" && c.out.Variables[name] != v.Value; n++ {
-		name = base + "_" + strconv.Itoa(n)
-	}
-	c.variables[index] = name
-	if c.out.Variables[name] != "" {
-		return name
-	}
-	c.out.Variables[name] = v.Value
-	block := c.draft.block("variable", name, 0)
-	if v.File != "" && name == v.Name {
-		block.attr("env_file", c.localPath(v.File), 0)
-		c.noteIfOutside(c.relative(v.File))
-	} else {
-		block.attr("sensitive", "true", 0)
-		c.out.Unset = append(c.out.Unset, name)
-	}
-	return name
 }

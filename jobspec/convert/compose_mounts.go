@@ -210,6 +210,11 @@ func below(dir, file string) string {
 }
 
 func (s *service) writeHostPath(m serviceMount) {
+	s.config().item("host_paths", quote(m.bind()), 0).named(s.key + ".volumes")
+}
+
+// bind returns the mount as an entry of host_paths.
+func (m serviceMount) bind() string {
 	var options []string
 	if m.ReadOnly {
 		options = append(options, "ro")
@@ -217,8 +222,7 @@ func (s *service) writeHostPath(m serviceMount) {
 	if m.Bind != nil {
 		options = append(options, strings.Fields(m.Bind.SELinux+" "+m.Bind.Propagation)...)
 	}
-	bind := strings.TrimSuffix(path.Clean(m.Source)+":"+m.Target+":"+strings.Join(options, ","), ":")
-	s.config().item("host_paths", quote(bind), 0).named(s.key + ".volumes")
+	return strings.TrimSuffix(path.Clean(m.Source)+":"+m.Target+":"+strings.Join(options, ","), ":")
 }
 
 func (s *service) writeTmpfs(m serviceMount) {

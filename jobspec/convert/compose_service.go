@@ -28,6 +28,8 @@ type service struct {
 	backups     map[string]any // settings or a bool, by the path in the container
 	allow       []string       // the other jobs that may call it
 	multiWriter []string       // the targets that replicas may share
+	written     map[int]bool   // the markers in its task
+	repeats     map[string]int // how often it has each Written key and text
 
 	releaseWrites []string // the targets that the release step must write to
 }
@@ -43,6 +45,10 @@ func (s *service) write() {
 	s.set(s.task, "kill_signal", quote(s.spec.StopSignal), "stop_signal")
 	if d := s.spec.StopGracePeriod; d != nil {
 		s.set(s.task, "kill_timeout", quote(brief.Duration(time.Duration(*d))), "stop_grace_period")
+	}
+	for _, f := range s.spec.EnvFiles {
+		s.task.item("env_file", s.localPath(f.Path), 0).named(s.key + ".env_file")
+		s.noteIfOutside(s.relative(f.Path))
 	}
 	s.setMap(s.task, "env", s.spec.Environment.ToMapping(), "environment")
 	s.writePorts()
