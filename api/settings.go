@@ -8,6 +8,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"cube/api/brief"
 )
 
 // ClusterSettings is the API for the cluster's settings.
@@ -210,7 +212,7 @@ func (s NetworkSettings) Parse() (n Network, err error) {
 }
 
 func durationOr(text string, otherwise time.Duration) time.Duration {
-	if d, err := time.ParseDuration(text); err == nil {
+	if d, err := brief.ParseDuration(text); err == nil {
 		return d
 	}
 	return otherwise

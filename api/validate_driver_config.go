@@ -4,7 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
+
+	"cube/api/brief"
 )
 
 // CheckOptions validates a task's config block against the options that the driver supports.
@@ -41,7 +42,7 @@ func (o DriverOption) check(v any) error {
 		_, ok = OptionStringMap(v)
 	case OptionDuration:
 		s, isString := v.(string)
-		d, err := time.ParseDuration(s)
+		d, err := brief.ParseDuration(s)
 		ok = isString && err == nil && d >= 0
 	case OptionSize:
 		s, isString := v.(string)

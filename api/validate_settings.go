@@ -56,7 +56,10 @@ func (s *Settings) Complete(current *Settings) error {
 }
 
 func (s *Settings) canonicalize() {
+	s.Scheduling.NodeGrace = brief.WithoutDays(s.Scheduling.NodeGrace)
+	s.Scheduling.DisconnectAfter = brief.WithoutDays(s.Scheduling.DisconnectAfter)
 	for i, b := range s.Backups {
+		s.Backups[i].Every = brief.WithoutDays(b.Every)
 		if strings.HasPrefix(b.To, "/") {
 			s.Backups[i].To = path.Clean(b.To)
 		} else {
@@ -140,7 +143,7 @@ func (b BackupStore) check() error {
 	case strings.ContainsFunc(b.To, func(r rune) bool { return !unicode.IsPrint(r) }):
 		return errors.New(`"to" must contain only printable characters`)
 	case b.Every != "" && durationOr(b.Every, 0) < time.Minute:
-		return fmt.Errorf(`"every" must be a duration of at least 1m, such as 1h or 24h, got %.40q`, b.Every)
+		return fmt.Errorf(`"every" must be a duration of at least 1m, such as 1h or 1d, got %.40q`, b.Every)
 	case b.Kept() < 1 || b.Kept() > maxBackupsKept:
 		return fmt.Errorf(`"keep" must be between 1 and %d, got %d`, maxBackupsKept, b.Kept())
 	case !b.IsBucket() && b != (BackupStore{To: b.To, Every: b.Every, Keep: b.Keep}):

@@ -23,7 +23,7 @@ type drainFlags struct {
 }
 
 func (o *drainFlags) declare(f *flag.FlagSet) {
-	f.DurationVar(&o.deadline, "deadline", api.DefaultDrainDeadline,
+	cli.DurationVar(f, &o.deadline, "deadline", api.DefaultDrainDeadline,
 		"Stop all remaining instances after this `duration`, such as 90m.")
 	f.BoolVar(&o.force, "force", false, "Stop all instances immediately, without waiting for replacements.")
 	f.BoolVar(&o.ignoreSystem, "ignore-system", false, "Do not stop instances of system jobs.")

@@ -26,15 +26,15 @@ Keep the invitation secret until it is used up or expires.
 To list invitations, run 'cube operator trust status'. To revoke one, run 'cube operator trust revoke-invite'.`, role),
 		Example: fmt.Sprintf(`
 $ cube %[1]s
-$ cube %[1]s -count 2 -for 24h -t '{{.Invitation}}' > invitation`, name),
+$ cube %[1]s -count 2 -for 1d -t '{{.Invitation}}' > invitation`, name),
 		Flags: func(f *flag.FlagSet) {
 			read.DeclareData(f)
 			if role == api.RoleClient {
 				f.BoolVar(&request.Edge, "edge", false, "Invite edge nodes, which receive the private keys for HTTPS.")
 			}
 			f.IntVar(&request.Count, "count", 1, "`Number` of machines that can use the invitation. Default: 1.")
-			f.DurationVar(&request.For, "for", time.Hour,
-				"How long the invitation is valid, as a `duration` of up to 720h. Default: 1h.")
+			cli.DurationVar(f, &request.For, "for", time.Hour,
+				"How long the invitation is valid, as a `duration` of up to 30d. Default: 1h.")
 		},
 		Run: cli.ReadAndShow(&read, "creating an invitation",
 			func(ctx context.Context, s *cli.Session, c api.Cluster, _ []string) (*api.NewNodeInvitation, error) {

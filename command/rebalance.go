@@ -28,7 +28,7 @@ func (o *rebalanceFlags) declare(f *flag.FlagSet) {
 	f.BoolVar(&o.detach, "detach", false, "Do not wait for the rebalance to complete.")
 	f.IntVar(&o.budget.MaxMoves, "max-moves", defaults.MaxMoves,
 		"Maximum `number` of concurrent moves. If -per is set, this is the maximum number of moves per interval.")
-	f.DurationVar(&o.budget.Per, "per", defaults.Per,
+	cli.DurationVar(f, &o.budget.Per, "per", defaults.Per,
 		"Start at most -max-moves moves per `duration`, such as 10m. By default, a move starts as soon as another finishes.")
 	f.Float64Var(&o.budget.MinGain, "min-gain", defaults.MinGain,
 		"Only move an instance if its placement score improves by at least this many `points`. One point equals a score of 0.01.")

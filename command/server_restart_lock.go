@@ -37,7 +37,8 @@ The command always uses the agent's Unix socket, and ignores tokens and logins. 
 it prints the reason and exits with 1.`,
 		Example: "$ cube server restart-lock && systemctl restart cube",
 		Flags: func(f *flag.FlagSet) {
-			f.DurationVar(&wait, "wait", 10*time.Minute, "`Duration` to wait for the lock. With 0, try only once.")
+			cli.DurationVar(f, &wait, "wait", 10*time.Minute,
+				"`Duration` to wait for the lock. With 0, try only once.")
 		},
 		Run: func(ctx context.Context, s *cli.Session, _ []string) error {
 			if wait < 0 {

@@ -59,7 +59,7 @@ $ cube task dispatch -node gpu-1 -memory 8GiB -wait 5m train`,
 			})
 			f.Var((*memoryFlag)(&o.request.Resources.Memory), "memory",
 				"Give the task this `size` of memory instead of its own.")
-			f.DurationVar(&o.request.Wait, "wait", 0,
+			cli.DurationVar(f, &o.request.Wait, "wait", 0,
 				"Fail the run if there is no room for it within this `duration`. Default: no limit.")
 			f.BoolVar(&o.follow.Detach, "detach", false, "Print the job name and return immediately.")
 			f.BoolVar(&o.follow.JSON, "json", false, "Print the API response as JSON and return immediately.")

@@ -20,10 +20,10 @@ Shortens the time for which one or all of a volume's backups are protected, and 
 The newest 'keep' backups always stay. Only an administrator can do this, and it can't be undone.`,
 		Example: `
 $ cube volume backup expire db-data 4f2a91c0
-$ cube volume backup expire -after 48h db-data all`,
+$ cube volume backup expire -after 2d db-data all`,
 		Flags: func(f *flag.FlagSet) {
 			declareBackupInstance(f, &r.VolumeBackupSelector)
-			f.DurationVar(&r.After, "after", 0, "`Age` at which the backups expire. By default, they expire now.")
+			cli.DurationVar(f, &r.After, "after", 0, "`Age` at which the backups expire. By default, they expire now.")
 		},
 		Run: onVolumeBackups(&cli.ReadFlags{}, "expiring the backups of volume",
 			func(ctx context.Context, s *cli.Session, c api.Cluster, name string, rest []string) error {

@@ -42,7 +42,7 @@ $ cube volume backup rehearse data -- psql -U postgres -c 'TABLE orders'`,
 		Flags: func(f *flag.FlagSet) {
 			f.StringVar(&o.Backup, "backup", "", "`ID` from 'cube volume backup list'. Default: the latest backup.")
 			f.StringVar(&o.Node, "node", "", "`Node` to rehearse on. Default: any that can run the task.")
-			f.DurationVar(&o.Timeout, "timeout", api.DefaultRehearsalTimeout,
+			cli.DurationVar(f, &o.Timeout, "timeout", api.DefaultRehearsalTimeout,
 				"How long the program may run without passing, as a `duration`.")
 			declareBackupInstance(f, &o.VolumeBackupSelector)
 			declareBackupMoment(f, m, &o.VolumeBackupSelector)

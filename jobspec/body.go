@@ -12,6 +12,7 @@ import (
 	"github.com/zclconf/go-cty/cty"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 // body decodes the attributes and nested blocks of an HCL block. It records every key that is looked up, so that the
@@ -133,7 +134,7 @@ func (b *body) duration(name string, to *time.Duration) {
 		b.p.addf(rng, `%s must be a quoted duration, such as "10s" or "1m30s"`, name)
 		return
 	}
-	d, err := time.ParseDuration(v.AsString())
+	d, err := brief.ParseDuration(v.AsString())
 	if err != nil {
 		b.p.addf(rng, `invalid %s %.40q: use a duration such as "10s" or "1m30s"`, name, v.AsString())
 		return

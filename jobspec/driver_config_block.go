@@ -9,6 +9,7 @@ import (
 	"github.com/zclconf/go-cty/cty"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 // readConfig reads the task's driver options (see api.DriverOptions).
@@ -43,13 +44,19 @@ func readConfig(b *body, t *api.Task, hidden *api.SensitiveValues) {
 			}
 			continue
 		}
-		if v, rng, ok := b.value(o.Name, opts); ok {
-			if plain, err := plainValue(v); err != nil {
-				b.p.addf(rng, "%s %s", o.Name, err)
-			} else {
-				check(o.Name, plain, rng)
-			}
+		v, rng, ok := b.value(o.Name, opts)
+		if !ok {
+			continue
 		}
+		plain, err := plainValue(v)
+		if err != nil {
+			b.p.addf(rng, "%s %s", o.Name, err)
+			continue
+		}
+		if text, ok := plain.(string); ok && o.Kind == api.OptionDuration {
+			plain = brief.WithoutDays(text)
+		}
+		check(o.Name, plain, rng)
 	}
 	if len(config) > 0 {
 		t.Config = config

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/client/operations/logs/logship"
 	"cube/client/operations/logs/logstore"
 	"cube/internal/lib/outbound"
@@ -43,9 +44,9 @@ func (f *clientFile) applyLogs(c *Client) error {
 
 func (f *logsFile) applyLimits(l *logstore.Limits) (err error) {
 	if f.MaxAge != "" {
-		l.Age, err = time.ParseDuration(f.MaxAge)
+		l.Age, err = brief.ParseDuration(f.MaxAge)
 		if err != nil || l.Age < time.Minute {
-			return fmt.Errorf(`max_age must be a duration of at least 1m, such as "168h", got %.40q`, f.MaxAge)
+			return fmt.Errorf(`max_age must be a duration of at least 1m, such as "7d", got %.40q`, f.MaxAge)
 		}
 	}
 	if f.MaxSize != "" {

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/hcl/v2/gohcl"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/client/core/device"
 	"cube/client/storage/volumestore"
 	"cube/internal/protocol/identity"
@@ -172,7 +173,7 @@ func setDuration(to *time.Duration, from *string, path, key string) error {
 	if from == nil {
 		return nil
 	}
-	d, err := time.ParseDuration(*from)
+	d, err := brief.ParseDuration(*from)
 	if err != nil || d <= 0 {
 		return fmt.Errorf("%s: %s must be a positive duration such as 30s, got %q", path, key, *from)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/internal/lib/httpio"
 )
 
@@ -25,7 +26,7 @@ func (h *handler) chartRoutes(service api.ChartReader) []Route {
 func readCharts(key string, f func(context.Context, string, time.Duration) (*api.Charts, error)) typedHandler {
 	serve := func(w http.ResponseWriter, r *http.Request) {
 		text := cmp.Or(r.URL.Query().Get("last"), "1h")
-		last, err := time.ParseDuration(text)
+		last, err := brief.ParseDuration(text)
 		if err != nil || last < time.Minute || last > api.MaxChartRange {
 			httpio.WriteError(w, api.Errorf(api.CodeInvalid, "last must be between 1m and 24h, got %.40q", text))
 			return

@@ -5,9 +5,9 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"time"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/internal/lib/httpio"
 )
 
@@ -21,7 +21,7 @@ func parseQuery(v url.Values) (api.Query, error) {
 		q.Index = n
 	}
 	if s := v.Get("wait"); s != "" {
-		d, err := time.ParseDuration(s)
+		d, err := brief.ParseDuration(s)
 		if err != nil || d < 0 {
 			return q, api.Errorf(api.CodeInvalid, "wait must be a duration such as 30s, got %.40q", s)
 		}

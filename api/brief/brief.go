@@ -1,10 +1,9 @@
-// Package brief shortens texts, lists and durations for messages.
+// Package brief shortens texts, lists and durations for messages, and reads durations.
 package brief
 
 import (
 	"fmt"
 	"strings"
-	"time"
 	"unicode/utf8"
 )
 
@@ -30,16 +29,4 @@ func List(names []string, limit int) string {
 		return strings.Join(names, ", ")
 	}
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:limit], ", "), len(names)-limit)
-}
-
-// Duration formats a duration without trailing zero units, such as "5m" instead of "5m0s".
-func Duration(d time.Duration) string {
-	s := d.String()
-	if strings.HasSuffix(s, "m0s") {
-		s = strings.TrimSuffix(s, "0s")
-	}
-	if strings.HasSuffix(s, "h0m") {
-		s = strings.TrimSuffix(s, "0m")
-	}
-	return s
 }

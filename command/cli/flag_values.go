@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 // StringList is a flag that can be repeated.
@@ -109,7 +110,7 @@ type TimeoutFlag struct {
 
 // Set implements flag.Value.
 func (p *TimeoutFlag) Set(s string) error {
-	d, err := time.ParseDuration(s)
+	d, err := brief.ParseDuration(s)
 	if err != nil || d <= 0 {
 		return errors.New("must be a duration such as 90s or 10m")
 	}
@@ -123,7 +124,20 @@ func TimeoutVar(f *flag.FlagSet, p *TimeoutFlag, note string) {
 	f.Var(p, "timeout", "Stop waiting after this `duration`, such as 90s or 10m. Default: 5m without progress"+note+".")
 }
 
-// LifetimeFlag is a positive duration that can also be given in days, such as 30d.
+// DurationVar defines a flag for a duration. Unlike the method of flag.FlagSet, it accepts days.
+func DurationVar(f *flag.FlagSet, p *time.Duration, name string, value time.Duration, usage string) {
+	*p = value
+	f.Func(name, usage, func(text string) error {
+		d, err := brief.ParseDuration(text)
+		if err != nil {
+			return errors.New("must be a duration such as 90s, 10m or 2d")
+		}
+		*p = d
+		return nil
+	})
+}
+
+// LifetimeFlag is a positive duration.
 type LifetimeFlag time.Duration
 
 // String implements flag.Value.
@@ -131,12 +145,7 @@ func (l *LifetimeFlag) String() string { return "" }
 
 // Set implements flag.Value.
 func (l *LifetimeFlag) Set(text string) error {
-	d, err := time.ParseDuration(text)
-	if number, ok := strings.CutSuffix(text, "d"); ok {
-		var days uint64
-		days, err = strconv.ParseUint(number, 10, 16)
-		d = time.Duration(days) * 24 * time.Hour
-	}
+	d, err := brief.ParseDuration(text)
 	if err != nil || d <= 0 {
 		return errors.New("must be a positive duration, such as 8h or 30d")
 	}

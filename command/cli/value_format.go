@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 // None is the placeholder for empty values. It keeps tables easy to parse with tools such as awk.
@@ -46,8 +47,7 @@ func Duration(d time.Duration) string {
 		name string
 		size time.Duration
 	}{
-		{"y", 365 * 24 * time.Hour}, {"mo", 30 * 24 * time.Hour}, {"d", 24 * time.Hour}, {"h", time.Hour},
-		{"m", time.Minute}, {"s", time.Second},
+		{"y", brief.Year}, {"mo", brief.Month}, {"d", brief.Day}, {"h", time.Hour}, {"m", time.Minute}, {"s", time.Second},
 	}
 	for i, u := range units {
 		if d < u.size {

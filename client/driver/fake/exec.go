@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/client/driver"
 )
 
@@ -198,7 +199,7 @@ func (p *program) size() error {
 }
 
 func (p *program) sleep(args []string) error {
-	d, err := time.ParseDuration(strings.Join(args, " "))
+	d, err := brief.ParseDuration(strings.Join(args, " "))
 	if err != nil {
 		return err
 	}

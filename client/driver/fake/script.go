@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/client/driver/transcript"
 )
 
@@ -57,10 +58,10 @@ func parse(options map[string]any) (script, error) {
 	s.uses.CPU, _ = api.OptionInt(options["use_cpu"])
 	s.uses.Memory, _ = api.OptionInt(options["use_memory"])
 	if v, ok := options["run_for"].(string); ok {
-		s.runFor, _ = time.ParseDuration(v)
+		s.runFor, _ = brief.ParseDuration(v)
 	}
 	if v, ok := options["start_delay"].(string); ok {
-		s.startDelay, _ = time.ParseDuration(v)
+		s.startDelay, _ = brief.ParseDuration(v)
 	}
 	return s, nil
 }

@@ -208,6 +208,27 @@ func TestProjectFiles(t *testing.T) {
 	}
 }
 
+// TestOneParserForDurations finds input that would refuse days.
+func TestOneParserForDurations(t *testing.T) {
+	for _, s := range tree(t) {
+		if s.test || s.pkg == "api/brief" || within(s.pkg, "internal/test") || within(s.pkg, "internal/tools") {
+			continue
+		}
+		for n := range ast.Preorder(s.file) {
+			call, ok := n.(*ast.CallExpr)
+			if !ok {
+				continue
+			}
+			name := types.ExprString(call.Fun)
+			returnsFlag := strings.HasSuffix(name, ".Duration") && len(call.Args) == 3
+			setsFlag := strings.HasSuffix(name, ".DurationVar") && name != "cli.DurationVar"
+			if name == "time.ParseDuration" || returnsFlag || setsFlag {
+				t.Errorf("%s:%d: %s refuses days: use brief.ParseDuration or cli.DurationVar", s.path, s.line(n), name)
+			}
+		}
+	}
+}
+
 // TestSleeps finds tests that sleep in real time. Such tests are slow, and they fail on slow machines. A test
 // that plays a slow peer against the kernel's own timers has to let time pass, and uses time.After for that.
 func TestSleeps(t *testing.T) {

@@ -5,6 +5,9 @@
 
   let { at }: { at?: string } = $props();
 
+  // Swedish gives 2027-01-04 14:03:20, which flags such as -since read.
+  const exact = (time: string) => new Date(time).toLocaleString('sv');
+
   function relative(age: number): string {
     if (Math.abs(age) < 3000) return 'just now'; // allows for small differences between clocks
     return age > 0 ? `${duration(age)} ago` : `in ${duration(-age)}`;
@@ -12,7 +15,7 @@
 </script>
 
 {#if isSet(at)}
-  <time class="nowrap" datetime={at} title={new Date(at).toLocaleString()}>{relative(now() - Date.parse(at))}</time>
+  <time class="nowrap" datetime={at} title={exact(at)}>{relative(now() - Date.parse(at))}</time>
 {:else}
   <span class="muted">never</span>
 {/if}
