@@ -21,6 +21,8 @@ import (
 type Schedule struct {
 	// Each field is a set of values. Bit n is set if the value n matches.
 	minutes, hours, days, months, weekdays uint64
+	// eitherDay means that a date only has to match days or weekdays, and not both.
+	eitherDay bool
 }
 
 // field describes one of the five fields of a cron expression.
@@ -73,7 +75,8 @@ func Parse(text string) (*Schedule, error) {
 		return nil, fmt.Errorf("%.80q must have 5 fields (minute, hour, day of month, month, day of week), got %d",
 			text, len(parts))
 	}
-	var s Schedule
+	// Vixie cron only looks at the first character, so */2 counts as unrestricted, and 1-31 doesn't.
+	s := Schedule{eitherDay: parts[2][0] != '*' && parts[4][0] != '*'}
 	for i, to := range []*uint64{&s.minutes, &s.hours, &s.days, &s.months, &s.weekdays} {
 		f := fields()[i]
 		for part := range strings.SplitSeq(parts[i], ",") {
@@ -149,15 +152,15 @@ func (f field) value(text string) (int, error) {
 // The sets that contain all values of a field.
 const (
 	everyHour    = 1<<24 - 1 // bits 0 to 23
-	everyDay     = 1<<32 - 2 // bits 1 to 31
 	everyWeekday = 1<<7 - 1  // bits 0 to 6
 )
 
 const minutesPerDay = 24 * 60
 
-// hasDate reports whether the schedule matches at least one calendar date.
+// hasDate reports whether the schedule matches at least one calendar date. Each date falls on each day of the week in
+// some year.
 func (s *Schedule) hasDate() bool {
-	if s.weekdays != everyWeekday || s.days == everyDay {
+	if s.eitherDay {
 		return true
 	}
 	for month := time.January; month <= time.December; month++ {
@@ -172,22 +175,21 @@ func (s *Schedule) hasDate() bool {
 	return false
 }
 
-// onDay reports whether the schedule fires on the given day. As in cron, if both the day of month and the day of week
-// are restricted, only one of them has to match.
+// onDay reports whether the schedule fires on the given day.
 func (s *Schedule) onDay(day time.Time) bool {
 	if s.months>>day.Month()&1 == 0 {
 		return false
 	}
 	inMonth, inWeek := s.days>>day.Day()&1 != 0, s.weekdays>>day.Weekday()&1 != 0
-	if s.days != everyDay && s.weekdays != everyWeekday {
+	if s.eitherDay {
 		return inMonth || inWeek
 	}
 	return inMonth && inWeek
 }
 
-// maxSearchDays limits how far ahead Next searches. The longest possible gap between runs is 8 years, from February 29,
-// 2096 to February 29, 2104, because 2100 is not a leap year.
-const maxSearchDays = 9 * 366
+// maxSearchDays limits how far ahead Next searches. The longest possible gap between runs is 40 years: February 29 is a
+// Sunday in 2088, and then not until 2128, because 2100 is not a leap year.
+const maxSearchDays = 41 * 366
 
 // Next returns the schedule's first occurrence after the given time. The schedule is evaluated in the given time zone.
 func (s *Schedule) Next(after time.Time, zone *time.Location) time.Time {

@@ -46,6 +46,13 @@ func TestNext(t *testing.T) {
 				"2026-12-11T00:00:00Z 2026-12-13T00:00:00Z"},
 		{"0 0 31 * *", "UTC", "2026-11-07T00:00:00Z", "2026-12-31T00:00:00Z 2027-01-31T00:00:00Z 2027-03-31T00:00:00Z"},
 		{"0 0 29 feb *", "UTC", "2096-03-01T00:00:00Z", "2104-02-29T00:00:00Z"},
+		// If a day field starts with *, both must match. Otherwise, one is enough.
+		{"0 0 */2 * mon", "UTC", "2026-11-07T00:00:00Z", "2026-11-09T00:00:00Z 2026-11-23T00:00:00Z"},
+		{"0 0 13 * */5", "UTC", "2026-11-14T00:00:00Z", "2026-12-13T00:00:00Z 2027-06-13T00:00:00Z"},
+		{"0 0 1-31/2 * mon", "UTC", "2026-11-14T00:00:00Z", "2026-11-15T00:00:00Z 2026-11-16T00:00:00Z"},
+		{"0 0 1-31 * mon", "UTC", "2026-11-09T00:00:00Z", "2026-11-10T00:00:00Z"},
+		{"0 0 30 feb 0-6", "UTC", "2026-11-09T00:00:00Z", "2027-02-01T00:00:00Z 2027-02-02T00:00:00Z"},
+		{"0 0 29 feb */7", "UTC", "2061-01-01T00:00:00Z", "2088-02-29T00:00:00Z 2128-02-29T00:00:00Z"},
 		{"@weekly", "UTC", "2026-11-23T00:00:00Z", "2026-11-29T00:00:00Z"},
 		{"0 3 * * *", "Asia/Kathmandu", "2026-11-23T00:00:00Z", "2026-11-24T03:00:00+05:45"},
 
@@ -92,6 +99,16 @@ func TestNext(t *testing.T) {
 	}
 }
 
+func TestLastAcrossTheLongestGap(t *testing.T) {
+	s, err := Parse("0 0 29 feb */7")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := s.Last(instantOf(t, "2128-02-28T23:59:00Z"), time.UTC); !got.Equal(instantOf(t, "2088-02-29T00:00:00Z")) {
+		t.Errorf("got %s", got)
+	}
+}
+
 func TestBadLines(t *testing.T) {
 	for line, want := range map[string]string{
 		"":                  `"" must have 5 fields (minute, hour, day of month, month, day of week), got 0`,
@@ -111,6 +128,7 @@ func TestBadLines(t *testing.T) {
 		"0 0 L * *":         `day of month must be between 1 and 31, got "l"`,
 		"@reboot":           `unknown schedule "@reboot": must be one of @hourly, @daily, @weekly, @monthly, @yearly`,
 		"0 0 30 2 *":        `"0 0 30 2 *" does not match any date`,
+		"0 0 30 2 */2":      `"0 0 30 2 */2" does not match any date`,
 		"0 0 31 4,6,9,11 *": `"0 0 31 4,6,9,11 *" does not match any date`,
 	} {
 		if _, err := Parse(line); err == nil || !strings.Contains(err.Error(), want) ||

@@ -29,7 +29,7 @@ func (n *nomad) readPeriodic(r *reader) {
 			continue
 		}
 		for i := range lines {
-			lines[i] = quote(fiveFields(lines[i]))
+			lines[i] = quote(eitherDay(fiveFields(lines[i])))
 		}
 		out.attr("crons", list(lines), a.NameRange.Start.Line).named(r.path + "." + key)
 	}
@@ -70,6 +70,18 @@ func fiveFields(line string) string {
 	if len(fields) == 6 && fields[0] == "0" {
 		fields = fields[1:]
 	}
+	return strings.Join(fields, " ")
+}
+
+// eitherDay keeps the meaning of two restricted day fields. In Nomad, a date has to match one of them. In Cube, it has
+// to match both if one starts with *.
+func eitherDay(line string) string {
+	fields := strings.Fields(line)
+	if len(fields) != 5 || fields[2] == "*" || fields[4] == "*" {
+		return line
+	}
+	fields[2] = strings.Replace(fields[2], "*/", "1-31/", 1)
+	fields[4] = strings.Replace(fields[4], "*/", "0-6/", 1)
 	return strings.Join(fields, " ")
 }
 

@@ -4,7 +4,7 @@ job "report" {
   type = "batch"
 
   periodic {
-    crons            = ["30 2 * * *", "15 3 * * *", "@daily"]
+    crons            = ["30 2 * * *", "15 3 * * *", "@daily", "0 0 1-31/2 * 1", "0 0 */2 * *"]
     time_zone        = "Europe/Berlin"
     prohibit_overlap = true
   }
