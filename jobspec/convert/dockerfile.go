@@ -3,9 +3,13 @@ package convert
 import (
 	"errors"
 	"io/fs"
+	"maps"
 	"path"
+	"regexp"
 	"slices"
 	"strconv"
+
+	"github.com/hashicorp/hcl/v2/hclsyntax"
 
 	"cube/api"
 	"cube/jobspec/shell"
@@ -17,7 +21,14 @@ const assumedPort = 8080
 // Dockerfile writes a task file that builds a Dockerfile and serves the result, with PostgreSQL if the project uses
 // it. inspect returns what is known about the base image.
 func Dockerfile(src []byte, o Options, inspect func(image string) Image) (*Result, error) {
-	d := readDockerfile(string(src), "", nil)
+	c := conversion{Options: o, draft: &node{isBlock: true}}
+	name := projectName(o.Name)
+	task := &node{key: "task", label: name, origin: 1, isBlock: true}
+	task.attr("count", "1", 1)
+	c.declareHost(name)
+	env := c.writeEnvFile(task)
+
+	d := readDockerfile(string(src), "", env)
 	if d.last.base == "" {
 		return nil, api.Errorf(api.CodeInvalid, "%s: no FROM instruction names a base image", o.FileName)
 	}
@@ -25,13 +36,7 @@ func Dockerfile(src []byte, o Options, inspect func(image string) Image) (*Resul
 	if d.last.base != "scratch" {
 		base = inspect(d.last.base)
 	}
-	c := conversion{Options: o, draft: &node{isBlock: true}}
-	name := projectName(o.Name)
-	task := &node{key: "task", label: name, origin: 1, isBlock: true}
-	task.attr("count", "1", 1)
-	c.declareHost(name)
-	c.writeBuild(task, d)
-	env := c.writeEnvFile(task)
+	values := c.writeBuildArguments(c.writeBuild(task, d), d, env)
 
 	to := d.last.port(base, env)
 	port := task.block("port", "http", 1)
@@ -55,13 +60,13 @@ func Dockerfile(src []byte, o Options, inspect func(image string) Image) (*Resul
 	use := c.findPostgres(env)
 	if use == nil {
 		c.draft.children = append(c.draft.children, task)
-		return c.finish(nil)
+		return c.finish(values)
 	}
 	task.label = "web"
 	job := c.draft.block("job", name, 1)
 	job.children = append(job.children, task)
 	c.writePostgres(job, task, use)
-	result, err := c.finish(nil)
+	result, err := c.finish(values)
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +74,7 @@ func Dockerfile(src []byte, o Options, inspect func(image string) Image) (*Resul
 	return result, nil
 }
 
-func (c *conversion) writeBuild(task *node, d *dockerfile) {
+func (c *conversion) writeBuild(task *node, d *dockerfile) *node {
 	build := task.block("build", "", 1)
 	if c.Dir != "" && c.Dir != "." {
 		build.attr("context", quote(c.Dir), 1)
@@ -84,6 +89,40 @@ func (c *conversion) writeBuild(task *node, d *dockerfile) {
 		build.block("secret", id, 1).
 			note(`The value comes from .env, or from CUBE_VAR_ and the name. For a file, set file = "PATH".`)
 	}
+	return build
+}
+
+// writeBuildArguments passes values of .env to the build, which can't read that file. A front end's settings are passed
+// even without an ARG, so that adding one is enough. It returns made-up values for the variables that it declares.
+func (c *conversion) writeBuildArguments(build *node, d *dockerfile, env map[string]string) map[string]string {
+	// The tools that build front ends put variables with these prefixes into the pages.
+	public := regexp.MustCompile(`^(VITE|(NEXT_|NUXT_|EXPO_)?PUBLIC|(REACT|VUE|NG)_APP|NUXT_ENV|GATSBY)_`)
+	values := map[string]string{}
+	for _, name := range slices.Sorted(maps.Keys(env)) {
+		arg, declared := d.arguments[name]
+		isPublic := public.MatchString(name)
+		if !declared && !isPublic {
+			continue
+		}
+		if !hclsyntax.ValidIdentifier(name) {
+			c.drop(1, "ARG "+name, "a variable can't have this name", "set it in the args of the build block")
+			continue
+		}
+		if arg.hasDefault {
+			c.warn(1, "ARG "+name, "the value in .env replaces the default", "to keep that, remove it from the build's args")
+		}
+		if !isPublic {
+			c.warn(1, "ARG "+name, "the build gets the value from .env, and the image may keep it",
+				"for a password, use RUN --mount=type=secret instead")
+		} else if !arg.inStage {
+			c.warn(1, name, "no ARG takes this value of .env, so a front end is built without it",
+				"add the line 'ARG "+name+"' to the stage that builds it")
+		}
+		c.draft.block("variable", name, 1).attr("env_file", quote(path.Join(c.Dir, dotEnv)), 1)
+		build.pairs("args", []pair{{name, "var." + name, 1}}, 1)
+		values[name] = "value"
+	}
+	return values
 }
 
 // writeEnvFile makes the task read .env if there is one, and returns its values.

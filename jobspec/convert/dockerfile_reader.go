@@ -29,6 +29,12 @@ type stage struct {
 	healthcheck         []string
 }
 
+// argument is what the ARG instructions say about a name.
+type argument struct {
+	inStage    bool // No RUN sees a name that is only declared before the first FROM.
+	hasDefault bool
+}
+
 // dockerfile reads the few instructions that matter for a task file, and leaves all errors to the build. It doesn't use
 // BuildKit's parser, which would tie our versions of gRPC and the Docker client to those of its very large module.
 type dockerfile struct {
@@ -37,13 +43,15 @@ type dockerfile struct {
 	named     map[string]*stage
 	last      *stage
 	images    []string // those that the stages start from, copy from or mount
+	arguments map[string]argument
+	copied    []string // the paths in the context that instructions name; they may be patterns
 	secrets   []string
 	ssh       bool
 }
 
 // readDockerfile reads the stages up to the target, or all if that is "".
 func readDockerfile(text, target string, buildArgs map[string]string) *dockerfile {
-	d := &dockerfile{buildArgs: buildArgs, named: map[string]*stage{},
+	d := &dockerfile{buildArgs: buildArgs, named: map[string]*stage{}, arguments: map[string]argument{},
 		global: stage{args: map[string]string{}, env: map[string]string{}}}
 	d.last = &d.global
 	for _, line := range instructions(text) {
@@ -97,6 +105,7 @@ func (d *dockerfile) apply(keyword, rest string) {
 		for _, word := range s.words(rest) {
 			name, value, _ := strings.Cut(word, "=")
 			s.args[name] = cmp.Or(d.buildArgs[name], value, d.global.args[name])
+			d.arguments[name] = argument{inStage: s != &d.global, hasDefault: value != "" || d.arguments[name].hasDefault}
 		}
 	case "ENV":
 		words := s.words(rest)
@@ -123,13 +132,30 @@ func (d *dockerfile) apply(keyword, rest string) {
 		}
 	case "RUN":
 		d.readMounts(rest)
-	case "COPY":
-		for _, word := range s.words(rest) {
-			if source, ok := strings.CutPrefix(word, "--from="); ok {
-				d.noteImage(source)
-			}
+	case "COPY", "ADD":
+		d.readSources(s.words(rest))
+	}
+}
+
+// readSources reads the arguments of COPY or ADD, the last of which is the destination.
+func (d *dockerfile) readSources(words []string) {
+	for i, word := range words {
+		if image, ok := strings.CutPrefix(word, "--from="); ok {
+			d.noteImage(image)
+			return
+		}
+		if i < len(words)-1 && !strings.HasPrefix(word, "--") {
+			d.copied = append(d.copied, word)
 		}
 	}
+}
+
+// CopiedPaths returns the paths in a build's context that a Dockerfile copies or mounts. They may be patterns.
+func CopiedPaths(dockerfile string) (paths []string) {
+	for _, source := range readDockerfile(dockerfile, "", nil).copied {
+		paths = append(paths, path.Join(".", source))
+	}
+	return paths
 }
 
 // noteImage records the source of an instruction, unless that is an earlier stage.
@@ -163,6 +189,9 @@ func (d *dockerfile) readMounts(run string) {
 		mount := strings.TrimPrefix(strings.ReplaceAll(word, `"`, ""), "--mount=")
 		o := environment(strings.Split(mount, ","))
 		d.noteImage(o["from"])
+		if source := cmp.Or(o["source"], o["src"]); source != "" && o["from"] == "" {
+			d.copied = append(d.copied, source)
+		}
 		d.ssh = d.ssh || o["type"] == "ssh"
 		id := cmp.Or(o["id"], path.Base(cmp.Or(o["target"], o["dst"], o["destination"])))
 		if o["type"] == "secret" && !slices.Contains(d.secrets, id) {

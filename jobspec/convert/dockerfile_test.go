@@ -1,7 +1,10 @@
 package convert
 
 import (
+	"fmt"
 	"io/fs"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -83,5 +86,58 @@ func TestDockerfileOfDjango(t *testing.T) {
 		len(task.Checks) != 2 || !build.SSH || build.Secrets[0].Env != "pip_token" ||
 		strings.Contains(j.Source.HCL, "hush") || len(task.Undeclared([]string{"/app/data", "/tmp", "/data"})) > 0 {
 		t.Errorf("got %+v from\n%s", task, j.Source.HCL)
+	}
+}
+
+func TestDockerfileArguments(t *testing.T) {
+	const dockerfile = `ARG VITE_GLOBAL
+		FROM a AS pages
+		ARG VITE_API TOKEN=none UNSET
+		FROM b
+		ARG PORT=81 a.b
+		EXPOSE $PORT`
+	const env = "VITE_API=hush1\nTOKEN=hush2\nPORT=82\nVITE_GLOBAL=\nNEXT_PUBLIC_X=hush3\nKEY=hush4\na.b=hush5"
+	o := Options{FileName: "Dockerfile", ReadFile: func(path string) (string, error) {
+		if path != ".env" {
+			return "", fs.ErrNotExist
+		}
+		return env, nil
+	}}
+	result, err := Dockerfile([]byte(dockerfile), o, func(string) Image { return Image{} })
+	if err != nil {
+		t.Fatal(err)
+	}
+	said := fmt.Sprint(result.Findings)
+	for text, want := range map[string]bool{"'ARG NEXT_PUBLIC_X'": true, "'ARG VITE_GLOBAL'": true, "ARG a.b: not": true,
+		"ARG PORT, ARG TOKEN: the value in .env replaces": true, "VITE_API": false, "KEY": false, "hush": false} {
+		if strings.Contains(said, text) != want {
+			t.Errorf("%q in the findings: want %v, got %s", text, want, said)
+		}
+	}
+	for namespace, address := range map[string]string{"default": "hush1", "staging": "other"} {
+		file, err := jobspec.ParseSubmission(api.Submission{Source: string(result.HCL), Namespace: namespace,
+			Files: map[string]string{".env": env, ".env.staging": "VITE_API=other"}})
+		if err != nil {
+			t.Fatalf("%v\n%s", err, result.HCL)
+		}
+		j := file.Jobs[0]
+		args := j.Builds()[0].SensitiveArgs
+		want := map[string]string{"args.VITE_API": address, "args.TOKEN": "hush2", "args.PORT": "82",
+			"args.VITE_GLOBAL": "", "args.NEXT_PUBLIC_X": "hush3"}
+		if !maps.Equal(args, want) || j.Tasks[0].Ports[0].To != 82 || strings.Contains(j.Source.HCL, "hush") {
+			t.Errorf("in %s, the build gets %v from\n%s", namespace, map[string]string(args), result.HCL)
+		}
+	}
+}
+
+func TestCopiedPaths(t *testing.T) {
+	got := CopiedPaths(`FROM a
+		copy --chown=1 ./a \
+			/b/ to
+		ADD ["c d", "to"]
+		COPY --from=other e to
+		RUN --mount=type=bind,source=f,target=to --mount=from=other,src=g,target=to true`)
+	if want := []string{"a", "b", "c d", "f"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
