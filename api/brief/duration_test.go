@@ -19,8 +19,8 @@ func TestParseDuration(t *testing.T) {
 			t.Errorf("%q is stored as %q, want %q", text, got, stored)
 		}
 	}
-	for _, text := range []string{"", "-", "7", "d", ".d", "1.2.3d", "1d8", "1d0", "1d-8h", "--1d", "8h1d", "1d1d", "1w",
-		"1d 8h", "293y", "106751d24h", "99999999999999999999d"} {
+	for _, text := range []string{"", "-", "7", "d", ".d", "1.2.3d", "1d8", "1d0", "1d-8h", "--1d", "8h1d", "1d1d",
+		"1w", "1d 8h", "293y", "106751d24h", "99999999999999999999d"} {
 		if got, err := ParseDuration(text); err == nil || WithoutDays(text) != text {
 			t.Errorf("%q is %v and is stored as %q, want an error", text, got, WithoutDays(text))
 		}

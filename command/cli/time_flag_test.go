@@ -62,7 +62,8 @@ func TestSince(t *testing.T) {
 
 // TestPrintedTimesParse checks that a printed time means the same when it is pasted into a flag.
 func TestPrintedTimesParse(t *testing.T) {
-	zones := []string{"UTC", "Europe/Berlin", "Europe/London", "America/St_Johns", "America/Sao_Paulo", "Asia/Kathmandu"}
+	zones := []string{"UTC", "Europe/Berlin", "Europe/London", "America/St_Johns", "America/Sao_Paulo",
+		"Asia/Kathmandu"}
 	// In Berlin and London, the hour before this time is repeated after it.
 	change := time.Date(2026, 10, 25, 1, 0, 0, 0, time.UTC)
 	rapid.Check(t, func(rt *rapid.T) {

@@ -47,7 +47,8 @@ func Duration(d time.Duration) string {
 		name string
 		size time.Duration
 	}{
-		{"y", brief.Year}, {"mo", brief.Month}, {"d", brief.Day}, {"h", time.Hour}, {"m", time.Minute}, {"s", time.Second},
+		{"y", brief.Year}, {"mo", brief.Month}, {"d", brief.Day}, {"h", time.Hour},
+		{"m", time.Minute}, {"s", time.Second},
 	}
 	for i, u := range units {
 		if d < u.size {

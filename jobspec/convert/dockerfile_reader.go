@@ -105,7 +105,8 @@ func (d *dockerfile) apply(keyword, rest string) {
 		for _, word := range s.words(rest) {
 			name, value, _ := strings.Cut(word, "=")
 			s.args[name] = cmp.Or(d.buildArgs[name], value, d.global.args[name])
-			d.arguments[name] = argument{inStage: s != &d.global, hasDefault: value != "" || d.arguments[name].hasDefault}
+			hasDefault := value != "" || d.arguments[name].hasDefault
+			d.arguments[name] = argument{inStage: s != &d.global, hasDefault: hasDefault}
 		}
 	case "ENV":
 		words := s.words(rest)

@@ -108,8 +108,10 @@ func TestDockerfileArguments(t *testing.T) {
 		t.Fatal(err)
 	}
 	said := fmt.Sprint(result.Findings)
-	for text, want := range map[string]bool{"'ARG NEXT_PUBLIC_X'": true, "'ARG VITE_GLOBAL'": true, "ARG a.b: not": true,
-		"ARG PORT, ARG TOKEN: the value in .env replaces": true, "VITE_API": false, "KEY": false, "hush": false} {
+	for text, want := range map[string]bool{
+		"'ARG NEXT_PUBLIC_X'": true, "'ARG VITE_GLOBAL'": true, "ARG a.b: not": true,
+		"ARG PORT, ARG TOKEN: the value in .env replaces": true, "VITE_API": false, "KEY": false, "hush": false,
+	} {
 		if strings.Contains(said, text) != want {
 			t.Errorf("%q in the findings: want %v, got %s", text, want, said)
 		}
