@@ -25,6 +25,10 @@ func TestSecretSetInput(t *testing.T) {
 	for _, c := range []struct{ args, stdin, stored, says string }{
 		{"shop:tls.key", "\x00a\nb\n", "shop:tls.key=\x00a\nb\n", `Stored secret "shop:tls.key" version 1`},
 		{"-namespace shop DB_URL", "hunter2\n", "shop:DB_URL=hunter2\n", "ends with a newline"},
+		{"db", "hunter2\r\n", "db=hunter2\r\n", "has Windows line ends"},
+		{"db", "\ufeffhunter2", "db=\ufeffhunter2", "starts with a byte order mark"},
+		{"db", "\xff\xfeh\x00", "db=\xff\xfeh\x00", "may be UTF-16"},
+		{"db", "hunter2 ", "db=hunter2 ", "ends with white space"},
 		{"-namespace blog shop:db", "x", "", "-namespace is set to blog"},
 		{"db", "x", "db=x", `job "web" keeps the old value`},
 		{"db hunter2", "x", "", "cannot be passed on the command line"},

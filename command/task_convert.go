@@ -26,8 +26,8 @@ func newTaskConvert(m *cli.Meta) *cli.Command {
 Converts a Compose project or a Nomad job to a task file. The result is written to standard output, or to the file
 specified by -o. The default is the Compose project in this directory. Use - to read from standard input.
 
-For a Compose project, the result is the job that 'cube run' submits. For a Nomad job, the settings that could not be
-converted are listed on standard error, and comments mark those that you need to review.
+For a Compose project, the result is the job that 'cube run' submits, and it still follows the project's variables.
+What could not be converted is listed on standard error. For a Nomad job, comments mark what you need to review.
 
 Files ending in .yml or .yaml are read as Compose files, and files ending in .hcl or .nomad as Nomad jobs. To override
 this, use -from.

@@ -129,10 +129,15 @@ func hide(found api.SensitiveValues, field string, v cty.Value) cty.Value {
 	return v
 }
 
-// sensitiveInputs returns the values of the sensitive variables that x names.
+// sensitiveInputs returns the values of the sensitive variables that x names, and of those that it makes sensitive.
 func (p *parser) sensitiveInputs(x hclsyntax.Expression) map[string]string {
 	values := map[string]string{}
 	_ = hclsyntax.VisitAll(x, func(n hclsyntax.Node) hcl.Diagnostics { // reports nothing
+		call, isCall := operandOf(n).(*hclsyntax.FunctionCallExpr)
+		marked := isCall && call.Name == "sensitive" && len(call.Args) == 1
+		if marked {
+			n = call.Args[0]
+		}
 		reference, ok := operandOf(n).(*hclsyntax.ScopeTraversalExpr)
 		if !ok {
 			return nil
@@ -142,7 +147,11 @@ func (p *parser) sensitiveInputs(x hclsyntax.Expression) map[string]string {
 		if !ok {
 			return nil
 		}
-		if v := p.variables[name]; v != nil && v.sensitive && !v.isLeftEmpty() {
+		v := p.variables[name]
+		if v == nil || v.isLeftEmpty() {
+			return nil
+		}
+		if v.sensitive || (marked && p.inputs[name] != "") {
 			values[name] = p.inputs[name]
 		}
 		return nil

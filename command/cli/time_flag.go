@@ -35,7 +35,7 @@ func ParseTimeFlag(name, text string, now time.Time) (time.Time, error) {
 		zone := findZone(zoneName, at)
 		if zone == nil {
 			return time.Time{}, fmt.Errorf(
-				"invalid %s %.40q: %s is neither UTC nor this computer's time zone, so replace it with an offset such as +01:00",
+				"invalid %s %.40q: %s may mean several time zones, so replace it with an offset such as +01:00",
 				name, text, zoneName)
 		}
 		at, _ = parseWallTime(wall, now.In(zone)) // The same text has been parsed above.
@@ -57,11 +57,14 @@ func cutZone(text string) (wall, zone string) {
 	return m[1], m[2] + m[3]
 }
 
-// findZone returns the zone for an offset, for UTC, or for an abbreviation that the local zone has around the given
-// time. It returns nil for any other abbreviation: most have several meanings, and package time would take them as UTC.
+// findZone returns the zone for an offset, for an abbreviation that the local zone has around the given time, or for a
+// common one with a single meaning. It returns nil for others, such as CST, which package time would take as UTC.
 func findZone(name string, local time.Time) *time.Location {
-	if upper := strings.ToUpper(name); upper == "UTC" || upper == "GMT" {
-		return time.UTC
+	hours := map[string]int{"UTC": 0, "GMT": 0, "WET": 0, "WEST": 1, "CET": 1, "CEST": 2, "EET": 2, "EEST": 3, "HKT": 8,
+		"JST": 9, "KST": 9, "AEST": 10, "AEDT": 11, "NZST": 12, "NZDT": 13, "EDT": -4, "EST": -5, "MDT": -6, "MST": -7,
+		"PDT": -7}
+	if offset, known := hours[strings.ToUpper(name)]; known {
+		return time.FixedZone(name, offset*60*60)
 	}
 	for _, layout := range []string{"Z07", "Z0700", "Z07:00"} {
 		if t, err := time.Parse(layout, name); err == nil {

@@ -113,7 +113,8 @@ func convertHere(t *testing.T, keep bool) (*convert.ComposeJob, error) {
 	return convert.Compose(&p.Project, convert.Options{FileName: p.MainFile})
 }
 
-// meaning returns what the job of a task file does. That leaves out which values are encrypted, and the ports' labels.
+// meaning returns what the job of a task file does. That leaves out which values are encrypted, the ports' labels,
+// and whether an option or a variable is empty or absent.
 func meaning(t rapid.TB, hcl []byte, variables map[string]string) string {
 	sub := api.Submission{Source: string(hcl), FileName: "cube.hcl", Variables: variables}
 	var err error
@@ -139,6 +140,7 @@ func meaning(t rapid.TB, hcl []byte, variables map[string]string) string {
 		task.Config["shm_size"], _ = api.ParseBytes(size)
 	}
 	maps.DeleteFunc(task.Config, func(_ string, value any) bool { return value == false })
+	maps.DeleteFunc(task.Env, func(_, value string) bool { return value == "" })
 	task.Sensitive = nil
 	task.SensitiveValues = nil
 	var labels []string
@@ -187,10 +189,11 @@ func TestConvertedProjectFollowsItsVariables(t *testing.T) {
 		all := maps.Clone(before)
 		maps.Copy(all, after)
 		for name := range all {
+			movesRoute := sharesPort && strings.Contains("IP PORT", strings.Trim(name, "12"))
 			old, was := before[name]
 			_, is := after[name]
 			listChanges := was != is && strings.Contains(findings, "env_file: ")
-			if strings.Contains(findings, name) || listChanges {
+			if strings.Contains(findings, name) || listChanges || movesRoute {
 				delete(after, name)
 				if was {
 					after[name] = old
@@ -210,4 +213,63 @@ func TestConvertedProjectFollowsItsVariables(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestConvertedFileRestartsNothing has the usual ways to use variables, and one for which it takes a finding.
+func TestConvertedFileRestartsNothing(t *testing.T) {
+	enter(t, `-- compose.yaml --
+services:
+  web:
+    image: shop:${TAG:-latest}
+    command: serve --port ${PORT} --key=${KEY}
+    env_file: .env
+    environment: {VERSION: "${TAG}", LOG: "${LOG:-info}", MODE: live, URL: "x://u:${KEY}@db:${PORT}", KEY: }
+    ports: ["${PORT}:${PORT}"]
+    mem_limit: ${MEMORY:-1g}
+    healthcheck: {test: "curl localhost:${PORT}"}
+  worker: {image: shop, command: "work --once ${FLAGS}"}
+-- .env --
+TAG=1.4
+PORT=8080
+KEY=hush
+MODE=live
+EMPTY=
+FLAGS=-a -b
+`)
+	o := confined()
+	o.Namespace = ""
+	o.KeepVariables = true
+	p, err := Load(t.Context(), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := p.Restarts(t.Context()); !slices.Equal(got, []string{"worker"}) {
+		t.Errorf("restarts %q, want only the worker", got)
+	}
+	job, err := convertHere(t, true)
+	if err != nil || strings.Contains(string(job.HCL), "hush") {
+		t.Errorf("got %v, or a secret in %+v", err, job)
+	}
+}
+
+func TestOnlyNumbersOfTheComposeFileAreVisible(t *testing.T) {
+	enter(t, `-- compose.yaml --
+include: [sub/a.yml]
+services: {web: {image: x, environment: {A: 3600000, B: 0.5, C: -1, D: 0x10, PIN: }}}
+-- .env --
+PIN=4711
+-- sub/a.yml --
+services: {db: {image: x, environment: [CODE]}}
+-- sub/.env --
+CODE=815
+`)
+	for _, keep := range []bool{false, true} {
+		job, err := convertHere(t, keep)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := fmt.Sprint(job.Variables); got != "map[CODE:815 PIN:4711]" {
+			t.Errorf("the variables are %s in\n%s", got, job.HCL)
+		}
+	}
 }

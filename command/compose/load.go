@@ -67,6 +67,8 @@ type Project struct {
 	SecretFiles []string // the absolute paths of the env files and the files of secrets
 	FromShell   []string // the variables that the project took from Options.Shell
 	Kept        []string // the services that are only included because they are running
+
+	options Options
 }
 
 // Find returns the path of the file that Compose would start from in dir, or "".
@@ -196,6 +198,7 @@ func Load(ctx context.Context, o Options) (*Project, error) {
 		Files:       slices.Sorted(maps.Keys(l.files.compose)),
 		SecretFiles: secretFiles,
 		Kept:        kept,
+		options:     o,
 		FromShell:   slices.Sorted(maps.Keys(l.variables.fromShell)),
 	}, nil
 }

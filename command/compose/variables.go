@@ -220,9 +220,10 @@ func (v *variables) resolve(p *types.Project) error {
 		maps.Copy(labels, v.revealNames(s.Labels.ToMappingWithEquals(), name, "labels").ToMapping())
 		s.Labels = types.Labels(labels)
 		s.EnvFiles = v.filesForTask(s)
-		if s.EnvFiles == nil {
-			s.Environment = env.ToMappingWithEquals().OverrideBy(s.Environment)
+		if s.EnvFiles != nil { // A task would encrypt an empty value of its files, and so differ from the project's.
+			maps.DeleteFunc(env, func(_, value string) bool { return v.hidden.Reveal(value) != "" })
 		}
+		s.Environment = env.ToMappingWithEquals().OverrideBy(s.Environment)
 		p.Services[name] = s
 	}
 	for name, secret := range p.Secrets {
@@ -258,11 +259,12 @@ func (v *variables) revealNames(entries types.MappingWithEquals, service, list s
 		case value == nil && set:
 			value = new(v.hide(name, known))
 		case value != nil:
-			// It may be passed on, with a value that also stands in the file.
-			repeatsEnvFile := fromFile && known == *value && !v.options.KeepVariables
+			repeatsEnvFile := fromFile && known == *value // It may be passed on.
 			unseenByHooks := !v.written[*value] && !v.literals[*value]
 			if repeatsEnvFile || unseenByHooks {
-				value = new(v.hide(name, *value))
+				h := v.describe(name, *value)
+				h.Literal = v.options.KeepVariables && !unseenByHooks
+				value = new(v.hidden.Hide(h))
 			}
 		}
 		out[name] = value

@@ -112,6 +112,10 @@ func (o *Converter) readCompose(ctx context.Context, file Source) (*convert.Resu
 	if err != nil {
 		return nil, cli.Failed(err, "converting %q", p.MainFile)
 	}
+	for _, task := range p.Restarts(ctx) {
+		job.Findings = append(job.Findings, convert.Finding{File: p.MainFile, Line: 1, What: "task " + task,
+			Why: "if Cube already runs the project, the first run of the task file restarts it"})
+	}
 	for _, task := range cli.SortedKeys(job.Bases) {
 		for _, base := range slices.Compact(job.Bases[task]) {
 			job.Findings = append(job.Findings, convert.Finding{File: p.MainFile, Line: 1, What: "build of " + task,

@@ -11,12 +11,14 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/moby/patternmatcher"
 	"github.com/moby/patternmatcher/ignorefile"
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/api/textfile"
 	"cube/command/cli"
 	"cube/command/project"
 	"cube/jobspec/convert"
@@ -46,7 +48,7 @@ func (d dockerignore) text() string {
 }
 
 func (d dockerignore) patterns() []string {
-	patterns, _ := ignorefile.ReadAll(strings.NewReader(d.text())) // Docker reports an invalid file.
+	patterns, _ := ignorefile.ReadAll(strings.NewReader(textfile.Decode(d.text()))) // Docker reports an invalid file.
 	return patterns
 }
 
@@ -247,6 +249,9 @@ func (d dockerignore) add(s *cli.Session, lines []string) error {
 		return nil
 	}
 	old := d.text()
+	if !utf8.ValidString(old) {
+		return fmt.Errorf("%s is not UTF-8 text: save it as UTF-8, and add the lines %s", d.path, strings.Join(lines, " "))
+	}
 	end := "\n"
 	if strings.Contains(old, "\r\n") {
 		end = "\r\n"

@@ -17,6 +17,7 @@ type HiddenValue struct {
 	Name, Value string
 	File        string // the absolute path of the env file that sets it, or that would
 	Unset       bool
+	Literal     bool // the Compose file has the value itself, which an env file repeats
 
 	// For a reference such as ${NAME:-word}, Result is what it stands for now. Word has markers.
 	Operator, Word, Result string

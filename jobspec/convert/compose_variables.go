@@ -53,6 +53,9 @@ func (c *compose) reference(index int, visible bool) part {
 	if h.Operator == "+" && h.Value == "" && !h.Unset {
 		return part{literal: h.Result}
 	}
+	if h.Literal {
+		return part{expression: "sensitive(" + quote(h.Value) + ")"}
+	}
 	v := c.declare(h)
 	c.used[index] = true
 	name := "var." + v.label
@@ -61,7 +64,7 @@ func (c *compose) reference(index int, visible bool) part {
 		c.visible[v.Name] = true
 	} else {
 		v.hidden = true
-		if c.visible[v.Name] {
+		if c.visible[v.Name] && h.Value != "" {
 			value = "sensitive(" + name + ")"
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"cube/api/textfile"
 	"cube/jobspec/shell"
 )
 
@@ -70,7 +71,7 @@ func instructions(text string) (out []string) {
 	heredoc := regexp.MustCompile(`(?:^|\s)<<-?["']?([A-Za-z_]\w*)`)
 	var pending strings.Builder
 	var until string
-	for line := range strings.Lines(strings.TrimPrefix(text, "\uFEFF")) {
+	for line := range strings.Lines(textfile.Decode(text)) {
 		line = strings.TrimSpace(line)
 		if line == until { // Outside of a here-document, this skips empty lines.
 			until = ""
