@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"slices"
 	"unicode/utf8"
 
 	"cube/api"
-	"cube/api/textfile"
 	"cube/command/cli"
 )
 
@@ -27,12 +27,12 @@ func readSecret(s *cli.Session, name string) (value []byte, err error) {
 // noteStrayBytes points out what editors and shells add to a value. A secret is stored exactly as given.
 func noteStrayBytes(s *cli.Session, what string, value []byte) {
 	note := func(text string) { fmt.Fprintf(s.Stderr, "Note: %s %s\n", what, text) }
-	lines := bytes.ReplaceAll(value, []byte("\r\n"), []byte("\n"))
+	startsWith := func(mark string) bool { return bytes.HasPrefix(value, []byte(mark)) }
 	singleLine := bytes.IndexByte(value, '\n') == len(value)-1
 	switch {
-	case !bytes.Equal(textfile.Decode(value), lines):
+	case slices.ContainsFunc([]string{"\uFEFF", "\xff\xfe", "\xfe\xff"}, startsWith):
 		note("starts with a byte order mark, and may be UTF-16, as PowerShell writes it. It is stored that way. To avoid this, save it as UTF-8 without the mark")
-	case len(lines) < len(value) && utf8.Valid(value):
+	case bytes.Contains(value, []byte("\r\n")) && utf8.Valid(value):
 		note("has Windows line ends (CRLF), and is stored with them")
 	case len(value) > 0 && singleLine:
 		note("ends with a newline. To avoid this, use printf instead of echo")

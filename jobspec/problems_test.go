@@ -499,6 +499,7 @@ func TestSingleErrors(t *testing.T) {
 		// Text
 		{"task \"t\" {\n  image = \"i\x00\"\n}", `2:13: the file contains a NUL character`},
 		{"task \"t\" {\n  image = \"\xff\"\n}", `2:12: the file contains invalid UTF-8`},
+		{"task \"t\" {\n  image = <<EOT \ni\nEOT\n}", `2:11: nothing may follow the name of a heredoc`},
 		{`task "t" { image = "i"`, `1:10: { is never closed`},
 		{`task "t" { image = ("i"] }`, `1:24: unexpected ]: no matching opening bracket`},
 		{"task \"t\" {\n  image = <<EOT\nfoo\n", `4:1: unterminated template string`},

@@ -126,9 +126,12 @@ type level struct {
 // underestimated.
 func (p *parser) checkNesting(tokens hclsyntax.Tokens) bool {
 	stack := make([]level, 1, maxNesting+1)
-	for _, t := range tokens {
+	for i, t := range tokens {
 		top := &stack[len(stack)-1]
 		switch {
+		case t.Type == hclsyntax.TokenLessThan && tokens[i+1].Type == t.Type: // The last token is the end of the file.
+			p.addf(t.Range, "nothing may follow the name of a heredoc, as in <<EOT, not even a space")
+			return false
 		case t.Type == hclsyntax.TokenTemplateControl:
 			p.addf(t.Range, "%s is not supported in a task file; write %%%%{ to escape it", "%{")
 			return false

@@ -102,7 +102,7 @@ func (p *parser) declareDefault(v *variable, name string, a *hclsyntax.Attribute
 // setVariables assigns each variable its value. Supplying a value for an undeclared variable is an error.
 func (p *parser) setVariables() {
 	for _, name := range slices.Sorted(maps.Keys(p.inputs)) {
-		if p.variables[name] == nil && !p.full() {
+		if p.variables[name] == nil && !p.full() && !p.exhausted {
 			p.addf(hcl.Range{Start: hcl.InitialPos},
 				"a value was given for variable %.80q, which the file does not declare%s", name,
 				p.suggestName(name, maps.Keys(p.variables)))

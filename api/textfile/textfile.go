@@ -5,9 +5,9 @@
 package textfile
 
 import (
-	"bytes"
 	"fmt"
 	"io"
+	"strings"
 
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
@@ -17,15 +17,13 @@ import (
 // stays as it is, for the caller to refuse.
 func Decode[T string | []byte](saved T) T {
 	text, _, _ := transform.Bytes(unicode.BOMOverride(transform.Nop), []byte(saved)) // No decoder of these fails.
-	return T(bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")))
+	return T(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text)))
 }
-
-// MaxSaved returns how many bytes a text of the given size can take in a file. In UTF-16, CRLF takes four.
-func MaxSaved(size int) int { return 4*size + 3 }
 
 // Read reads and decodes a file whose text may have up to limit bytes.
 func Read(r io.Reader, limit int) ([]byte, error) {
-	saved, err := io.ReadAll(io.LimitReader(r, int64(MaxSaved(limit))+1))
+	const growth = 4 // In UTF-16, a line end can take four bytes.
+	saved, err := io.ReadAll(io.LimitReader(r, growth*int64(limit+2)))
 	if err != nil {
 		return nil, err
 	}

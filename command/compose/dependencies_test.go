@@ -42,3 +42,24 @@ func TestBadDependencies(t *testing.T) {
 		}
 	}
 }
+
+func TestHugeProjectsGetOneLine(t *testing.T) {
+	repeat := func(format string, n int) string {
+		var text strings.Builder
+		for i := range n {
+			fmt.Fprintf(&text, format, i)
+		}
+		return text.String()
+	}
+	for want, services := range map[string]string{
+		"more than 2000 services": repeat("s%d: {image: x}, ", 2001),
+		"at most 2000 mounts":     "a: {image: x, volumes: [" + repeat("./%d:/%[1]d, ", 2001) + "]}",
+		"at most 1000 variables":  "a: {image: x, env_file: a.env}}\n-- a.env --\n" + repeat("V%d=1\n", 1001) + "#",
+	} {
+		enter(t, "-- compose.yaml --\nservices: {"+services+"}")
+		_, err := translate(t)
+		if got := fmt.Sprint(err); !strings.Contains(got, want) || strings.Contains(got, "\n") {
+			t.Errorf("got %.300q, want %q", got, want)
+		}
+	}
+}

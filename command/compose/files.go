@@ -22,6 +22,7 @@ type files struct {
 	compose    map[string]string // texts by absolute path
 	env        map[string]string
 	documents  []document
+	services   int // in all documents
 }
 
 type document struct {
@@ -76,8 +77,24 @@ func (f *files) add(path, text string) error {
 	f.compose[path] = text
 	for _, root := range roots {
 		f.documents = append(f.documents, document{path, root})
+		f.services += countServices(root)
+	}
+	if f.services > maxServices {
+		return fmt.Errorf("the project's files have more than %d services", maxServices)
 	}
 	return nil
+}
+
+// maxServices leaves room for services that don't run. compose-go's time grows with the square of their number.
+const maxServices = 2000
+
+func countServices(root *yaml.Node) (n int) {
+	for pair := range slices.Chunk(root.Content, 2) {
+		if pair[0].Value == "services" {
+			n += len(pair[1].Content) / 2
+		}
+	}
+	return n
 }
 
 // parse returns the documents of a Compose file. It requires the top-level keys to be plain text, so that an alias or
@@ -91,7 +108,7 @@ func parse(text string) (roots []*yaml.Node, _ error) {
 		case errors.Is(err, io.EOF):
 			return roots, nil
 		case err != nil:
-			return nil, err
+			return nil, fmt.Errorf("%w%s", err, invisibleCause(text))
 		}
 		root := document.Content[0]
 		if root.Kind != yaml.MappingNode {
@@ -110,6 +127,19 @@ func parse(text string) (roots []*yaml.Node, _ error) {
 		}
 		roots = append(roots, root)
 	}
+}
+
+// invisibleCause names a character that YAML doesn't take for a space, for the end of a syntax error.
+func invisibleCause(text string) string {
+	for i, line := range strings.Split(text, "\n") {
+		switch {
+		case strings.HasPrefix(strings.TrimLeft(line, " "), "\t"):
+			return fmt.Sprintf("; line %d is indented with a tab: use spaces", i+1)
+		case strings.Contains(line, "\u00a0"):
+			return fmt.Sprintf("; line %d has a no-break space: type it again", i+1)
+		}
+	}
+	return ""
 }
 
 // literals returns the numbers and booleans of the Compose files, as compose-go turns them into text.

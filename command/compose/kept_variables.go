@@ -170,7 +170,8 @@ func (c collector) add(to values, key string, path tree.Path, value any) {
 	case map[string]any:
 		for name, inner := range value {
 			if inner == nil && takesVariables(key) {
-				passed := convert.Written{Key: key + "." + name, Text: c.variables.passOn(name), Hidden: true, Bare: true}
+				marker := c.variables.passOn(name)
+				passed := convert.Written{Key: key + "." + name, Text: marker, Hidden: true, Bare: true}
 				to[passed.Key] = []convert.Written{passed}
 			}
 			c.add(to, key+"."+name, path.Next(name), inner)

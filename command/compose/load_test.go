@@ -134,6 +134,8 @@ func TestBadProjectsGetOneLine(t *testing.T) {
 		{"include: [sub/b.yml]\n-- sub/b.yml --\ninclude: [{path: a.yml, env_file: ../../private/.env}]", outside},
 		{"include: ['oci://example.com/app']", "copy it into the project"},
 		{"include: [compose.yaml]", "cycle"},
+		{"services:\n\tweb: {image: x}", "line 2 is indented with a tab"},
+		{"services:\n  web:\n    image:\u00a0x\n    user: a", "line 3 has a no-break space"},
 		{"services: {web: {image: x, x-cube: {schedule: '@daily'}}}", "needs a service without a schedule"},
 		{"services: {web: {image: x}, b: {image: x, x-cube: {schedule: nightly}}}", "services.b.x-cube.schedule: "},
 		{"services: {web: {image: x}, b: {image: x, x-cube: {schedule: {crons: '@daily', a: 1}}}}", "x-cube.schedule: "},

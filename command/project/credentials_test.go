@@ -40,10 +40,14 @@ func wantBuildGets(t *testing.T, root *Root, want string) {
 	}
 }
 
+func inUTF16(ascii string) string {
+	return "\xff\xfe" + strings.Join(strings.Split(ascii, ""), "\x00") + "\x00"
+}
+
 func TestUploadsLeaveOutCredentials(t *testing.T) {
 	key := "cube-recovery-" + strings.Repeat("0f", 32)
 	inProject(t, map[string]string{"app.py": "", "notes/key.txt": "Our key: " + key, "ci/prod.hcl": "a = 1",
-		"staging.vars": "a = 2", "README": "A key begins with cube-recovery-"})
+		"staging.vars": "a = 2", "README": "A key begins with cube-recovery-", "key.utf16": inUTF16(key)})
 	open := func(allowed ...string) *Root {
 		root := New(".", allowed)
 		root.MarkCredentials([]string{"ci/prod.hcl"})
@@ -66,6 +70,7 @@ func TestIgnoredEnvFilesStayOutInEveryDirectory(t *testing.T) {
 	for ignore, want := range map[string]string{
 		"":                                  ".env a/.env a/.env.example a/.env.local",
 		".env":                              "a/.env.example a/.env.local",
+		inUTF16(".env\r\n"):                 "a/.env.example a/.env.local",
 		".env*\n!.env.example":              "a/.env.example",
 		".env\n.env.*\n!a/.env.local":       "a/.env.local",
 		"*\n!a":                             "",

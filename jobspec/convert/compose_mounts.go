@@ -31,6 +31,11 @@ func (c *compose) writeMounts() {
 	for _, s := range c.services {
 		all = append(all, s.mounts(inherited)...)
 	}
+	const maxMounts = 2000 // Each is compared with all others.
+	if len(all) > maxMounts {
+		c.refuse("services", "a project may have at most %d mounts, got %d", maxMounts, len(all))
+		return
+	}
 	for _, m := range all {
 		s := m.user
 		switch {

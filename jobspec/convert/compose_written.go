@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"cube/api/brief"
 	"cube/jobspec/shell"
@@ -242,7 +241,7 @@ func holds(value, text string) bool {
 	if value[0] == '[' {
 		return strings.Count(value, quote(text)) == 1 && text != ""
 	}
-	if d, err := time.ParseDuration(text); err == nil && value == quote(brief.Duration(d)) {
+	if d, err := brief.ParseDuration(text); err == nil && value == quote(brief.Duration(d)) {
 		return true
 	}
 	n, err := strconv.ParseFloat(text, 64)

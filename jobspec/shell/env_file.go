@@ -127,7 +127,7 @@ func readName(line string) (name string, valueStart int, err error) {
 
 // readValue reads the value at the start of s. A quoted value can span several lines.
 func readValue(s string, variables substitution) (value, rest string, err error) {
-	s = strings.TrimLeft(s, " \t\r")
+	s = strings.TrimLeft(s, " \t")
 	if strings.HasPrefix(s, "'") { // Nothing is substituted in single quotes.
 		return unquote(s)
 	}
