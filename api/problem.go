@@ -41,6 +41,10 @@ type Problem struct {
 	Consequences     []Problem `json:",omitempty"`
 	MoreConsequences int       `json:",omitempty"` // number of those that are not listed
 
+	// These are only for messages. Visitors names the sites and what they get, in one line. Cause is opaque, and
+	// changes if a task fails in another way.
+	Visitors, Cause string `json:"-"`
+
 	Subjects []ProblemSubject `json:",omitempty"` // only in the doctor's findings; sorted by name
 }
 
@@ -94,7 +98,7 @@ type ProblemSubject struct {
 	Hint   string `json:",omitempty"`
 }
 
-// The kinds of problems that Cube relates to others, or that it waits for longer or shorter than usual.
+// The kinds of problems that Cube treats in their own way. See package problemkind.
 const (
 	KindNodeDown         = "node-down"
 	KindNodeDisconnected = "node-disconnected"

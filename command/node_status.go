@@ -142,7 +142,7 @@ func diskUsed(n *api.NodeView) string {
 
 // runningOn formats the node's running and total instance counts, such as "3/4".
 func runningOn(n *api.NodeView) string {
-	if n.State == api.NodeStateUnknown {
+	if n.State == api.NodeStateUnknown || n.Status == api.NodeDown { // Its containers may well be running.
 		return fmt.Sprintf("?/%d", n.Allocations)
 	}
 	return fmt.Sprintf("%d/%d", n.Running, n.Allocations)

@@ -153,7 +153,11 @@ func printNode(s *cli.Session, f cli.Format, n *api.NodeView) {
 	if n.State != api.NodeStateUnknown {
 		b.Add("Connected", "%s", cli.YesNo(n.Connected))
 		b.Add("Last Contact", "%s", f.Ago(n.LastContact))
-		b.Add("Running", "%d of %s", n.Running, cli.CountOf(n.Allocations, "instance"))
+		running := fmt.Sprintf("%d of %s", n.Running, cli.CountOf(n.Allocations, "instance"))
+		if n.Status == api.NodeDown {
+			running = "unknown, because the servers can't reach the node"
+		}
+		b.Add("Running", "%s", running)
 	}
 	s.Print(b.Render(s.Style))
 }

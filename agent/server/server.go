@@ -175,7 +175,7 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 	s.Namespaces = namespaces.New(s.Replica)
 	s.Previews = previews.New(s.Replica, s.Volumes)
 	s.Refusals = refusals.New(s.Replica, s.Peers, s.Dispatcher)
-	s.RouteHealth = routehealth.New(s.Replica, s.Peers, s.Dispatcher)
+	s.RouteHealth = routehealth.New(s.Replica, s.Peers, s.Dispatcher, s.Ingress.ReadRequestSamples)
 	s.EdgeDNS = edgedns.New(s.Replica, s.Keyring, s.Audit, c.Dial)
 	// The webhooks come last, so that settings that fail for another reason send no test message.
 	s.Settings = settings.New(s.Replica, s.Keyring, s.Audit, s.Ingress, s.Backups, s.EdgeDNS, s.SSO, s.Notify)

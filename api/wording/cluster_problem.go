@@ -20,10 +20,10 @@ func machineID(n *api.Node) string { return "machine/" + n.ID }
 
 // NodeDownProblem describes a node that is down. node is what selects it in a command.
 func NodeDownProblem(n *api.Node, node string) api.Problem {
-	p := api.Problem{ID: machineID(n), Kind: api.KindNodeDown, NodeID: n.ID,
-		Object: api.ProblemNode, Name: n.Name, Severity: api.SeverityError, Summary: "Node is down",
+	p := rated(api.Problem{ID: machineID(n), Kind: api.KindNodeDown, NodeID: n.ID,
+		Object: api.ProblemNode, Name: n.Name, Summary: "Node is down",
 		Reason: "The servers can't reach the node: " + cmp.Or(Reason(n.StatusReason), "connection lost") + ".",
-		Hint:   "Check the machine and its Cube agent. " + LostMachineAdvice(node) + "."}
+		Hint:   "Check the machine and its Cube agent. " + LostMachineAdvice(node) + "."})
 	if n.Drain != nil && !n.Drain.Active() {
 		p.Severity = api.SeverityWarning // The node was drained first, so this is probably maintenance.
 	}
@@ -54,9 +54,9 @@ func NodeDiskProblems(n *api.Node) (problems []api.Problem) {
 
 // NodeUnhealthyProblem describes the fault of a driver. ok is false if there is none other than a full disk.
 func NodeUnhealthyProblem(n *api.Node) (_ api.Problem, ok bool) {
-	p := api.Problem{ID: machineID(n), Kind: api.KindNodeUnhealthy, NodeID: n.ID,
-		Object: api.ProblemNode, Name: n.Name, Severity: api.SeverityError, Summary: "Node is unhealthy",
-		Hint: faultEffect}
+	p := rated(api.Problem{ID: machineID(n), Kind: api.KindNodeUnhealthy, NodeID: n.ID,
+		Object: api.ProblemNode, Name: n.Name, Summary: "Node is unhealthy",
+		Hint: faultEffect})
 	for _, name := range slices.Sorted(maps.Keys(n.Drivers)) {
 		if d := n.Drivers[name]; d.Fault != "" && d.Fault != api.FaultFull {
 			p.Reason = d.Reason + "."
@@ -75,9 +75,9 @@ func NodeUnhealthyProblem(n *api.Node) (_ api.Problem, ok bool) {
 
 // RebootProblem describes a node that was drained for a reboot, and has either not gone down yet, or just come back.
 func RebootProblem(n *api.Node) api.Problem {
-	p := api.Problem{ID: machineID(n), Kind: api.KindReboot, NodeID: n.ID,
-		Object: api.ProblemNode, Name: n.Name, Severity: api.SeverityWarning,
-		Summary: "Node has just rebooted", Reason: "Its instances are starting."}
+	p := rated(api.Problem{ID: machineID(n), Kind: api.KindReboot, NodeID: n.ID,
+		Object: api.ProblemNode, Name: n.Name,
+		Summary: "Node has just rebooted", Reason: "Its instances are starting."})
 	if n.AwaitsReboot() {
 		p.Summary = "Node is waiting for a reboot"
 		p.Reason = "It takes no instances until its machine has rebooted."
@@ -95,41 +95,41 @@ func undoDrain(n *api.Node) string {
 
 // NodeDisconnectedProblem describes a node that has lost its connection, but is not down yet.
 func NodeDisconnectedProblem(n *api.Node) api.Problem {
-	return api.Problem{ID: machineID(n), Kind: api.KindNodeDisconnected, NodeID: n.ID,
-		Object: api.ProblemNode, Name: n.Name, Severity: api.SeverityWarning,
+	return rated(api.Problem{ID: machineID(n), Kind: api.KindNodeDisconnected, NodeID: n.ID,
+		Object: api.ProblemNode, Name: n.Name,
 		Summary: "Node is disconnected",
 		Reason:  "The node lost its connection to the servers and will be marked as down unless it reconnects soon.",
-		Hint:    "Check the machine's network and its Cube agent."}
+		Hint:    "Check the machine's network and its Cube agent."})
 }
 
 // CrowdedProblem describes a task whose instances all run on one node, although the other node has room for one.
 func CrowdedProblem(job, task string, instances int, node, other string) api.Problem {
-	return api.Problem{Kind: api.KindCrowded, Job: job, Task: task,
-		Object: api.ProblemJob, Name: job, Severity: api.SeverityWarning,
+	return rated(api.Problem{Kind: api.KindCrowded, Job: job, Task: task,
+		Object: api.ProblemJob, Name: job,
 		Summary: "All instances share a node",
 		Reason: fmt.Sprintf("If %s fails, task %s loses all of its %d instances. There is room on %s.", node, task,
 			instances, other),
-		Hint: fmt.Sprintf("To move one, run 'cube task restart -instance %d %s/%s'.", instances-1, job, task)}
+		Hint: fmt.Sprintf("To move one, run 'cube task restart -instance %d %s/%s'.", instances-1, job, task)})
 }
 
 // StuckDrainProblem describes a drain that is waiting for an instance that cannot move.
 func StuckDrainProblem(n *api.Node, stuck *api.DrainingInstance) api.Problem {
-	return api.Problem{Kind: api.KindDrainStuck, NodeID: n.ID,
-		Object: api.ProblemNode, Name: n.Name, Severity: api.SeverityWarning, Summary: "Drain is stuck",
+	return rated(api.Problem{Kind: api.KindDrainStuck, NodeID: n.ID,
+		Object: api.ProblemNode, Name: n.Name, Summary: "Drain is stuck",
 		Reason: "An instance can't move: " + stuck.Waits + ".",
-		Hint:   fmt.Sprintf("If the instance can't move by %s, it will be stopped. To cancel the drain, run 'cube node drain -cancel %s'.", n.Drain.Deadline.UTC().Format("2006-01-02 15:04 MST"), n.Name)}
+		Hint:   fmt.Sprintf("If the instance can't move by %s, it will be stopped. To cancel the drain, run 'cube node drain -cancel %s'.", n.Drain.Deadline.UTC().Format("2006-01-02 15:04 MST"), n.Name)})
 }
 
 // StoredDataProblem returns the problem of a namespace that is near or above its limit of stored data.
 func StoredDataProblem(n *api.Namespace) api.Problem {
 	limit := n.Quota.StoredLimit(api.RootNamespace(n.Name))
 	suggestedMiB := 2 * (n.StoredBytes>>20 + 1) // twice the current use
-	p := api.Problem{Kind: "stored-data",
-		Object: api.ProblemNamespace, Name: n.Name, Severity: api.SeverityWarning,
+	p := rated(api.Problem{Kind: "stored-data",
+		Object: api.ProblemNamespace, Name: n.Name,
 		Summary: "Stored data is near its limit",
 		Reason:  fmt.Sprintf("It stores %s of %s on the servers. At the limit, new job versions are refused. At 125%%, periodic runs are skipped.", api.FormatBytes(n.StoredBytes), api.FormatBytes(limit)),
 		Hint: fmt.Sprintf("Purge old jobs, delete unused secrets, or run 'cube namespace set %s -stored %dMiB'.",
-			n.Name, suggestedMiB)}
+			n.Name, suggestedMiB)})
 	if n.StoredBytes >= limit {
 		p.Severity = api.SeverityError
 		p.Summary = "Stored data has reached its limit"
@@ -139,10 +139,10 @@ func StoredDataProblem(n *api.Namespace) api.Problem {
 
 // ServerDownProblem describes a server that is not healthy, in a cluster that has a leader.
 func ServerDownProblem(c *api.ClusterStatus, s *api.ServerStatus) api.Problem {
-	p := api.Problem{ID: "server/" + s.ID, Kind: api.KindServerDown, Object: api.ProblemServer, Name: s.Name,
-		Severity: api.SeverityWarning, Summary: "Server is unhealthy",
-		Reason: "The server's health check failed: " + cmp.Or(s.Trouble, "no known leader") + ".",
-		Hint:   "Check the machine and its Cube agent. " + LostMachineAdvice(s.Name) + "."}
+	p := rated(api.Problem{ID: "server/" + s.ID, Kind: api.KindServerDown, Object: api.ProblemServer, Name: s.Name,
+		Summary: "Server is unhealthy",
+		Reason:  "The server's health check failed: " + cmp.Or(s.Trouble, "no known leader") + ".",
+		Hint:    "Check the machine and its Cube agent. " + LostMachineAdvice(s.Name) + "."})
 	if s.Voter && c.Spare == 0 {
 		p.Reason += " If another server fails, the cluster will stop accepting changes."
 	}
@@ -159,10 +159,10 @@ func NoLeaderProblem(c *api.ClusterStatus) api.Problem {
 			missing = append(missing, s.Name)
 		}
 	}
-	p := api.Problem{Kind: api.KindNoLeader,
-		Object: api.ProblemServer, Severity: api.SeverityError, Summary: "The cluster has no leader",
+	p := rated(api.Problem{Kind: api.KindNoLeader,
+		Object: api.ProblemServer, Summary: "The cluster has no leader",
 		Reason: "The servers are electing a leader.",
-		Hint:   "Cube can't tell what runs, and can't change or replace anything."}
+		Hint:   "Cube can't tell what runs, and can't change or replace anything."})
 	if c.Healthy > c.Voters/2 {
 		p.Summary = "This server doesn't hear from the leader"
 		p.Reason = "The other servers have a leader, but it doesn't get through to this one."
@@ -181,11 +181,11 @@ func NoLeaderProblem(c *api.ClusterStatus) api.Problem {
 
 // NoEdgeProblem describes a route or exposed port that no edge node serves.
 func NoEdgeProblem(route, job string, edges []api.EdgeView) api.Problem {
-	p := api.Problem{Kind: api.KindNoEdge,
-		Object: api.ProblemRoute, Name: route, Severity: api.SeverityWarning,
+	p := rated(api.Problem{Kind: api.KindNoEdge,
+		Object: api.ProblemRoute, Name: route,
 		Summary: "Not reachable from outside",
 		Reason:  "Traffic for job " + job + " requires an edge node, but the cluster has none.",
-		Hint:    "Run 'cube node edge NODE' for a node that your users can reach."}
+		Hint:    "Run 'cube node edge NODE' for a node that your users can reach."})
 	if at := slices.IndexFunc(edges, func(e api.EdgeView) bool { return e.Status == api.EdgeDraining }); at >= 0 {
 		p.Severity = api.SeverityError
 		p.NodeID = edges[at].NodeID
@@ -206,9 +206,9 @@ func CertificateProblem(route string, c *api.CertificateStatus, now time.Time) (
 	case "", reason.Ordering, reason.ACMEDev, reason.ACMEDisabled, reason.HostNotPublic:
 		return api.Problem{}, false
 	}
-	p := api.Problem{Kind: api.KindCertificate,
-		Object: api.ProblemRoute, Name: route, Severity: api.SeverityError, Summary: "No certificate",
-		Reason: "HTTPS doesn't work: " + c.Message + ".", Hint: "For details, run 'cube route'."}
+	p := rated(api.Problem{Kind: api.KindCertificate,
+		Object: api.ProblemRoute, Name: route, Summary: "No certificate",
+		Reason: "HTTPS doesn't work: " + c.Message + ".", Hint: "For details, run 'cube route'."})
 	switch {
 	case c.NotAfter.After(now):
 		p.Severity = api.SeverityWarning
@@ -222,18 +222,18 @@ func CertificateProblem(route string, c *api.CertificateStatus, now time.Time) (
 
 // RefusedUploadProblem describes an image store that had no room.
 func RefusedUploadProblem(u model.RefusedUpload) api.Problem {
-	return api.Problem{Kind: "upload-refused",
-		Object: api.ProblemNamespace, Name: u.Namespace, Severity: api.SeverityError,
+	return rated(api.Problem{Kind: "upload-refused",
+		Object: api.ProblemNamespace, Name: u.Namespace,
 		Summary: "The image store refuses uploads",
 		Reason: "The image store had no room for " + u.Name + " in namespace " + u.Namespace +
 			", so it can't be deployed.",
-		Hint: "Look for unused images with 'cube image list', and upload it again. If there is still no room, the error says what to do."}
+		Hint: "Look for unused images with 'cube image list', and upload it again. If there is still no room, the error says what to do."})
 }
 
 // HoldProblem describes a cluster that nobody has resumed since it was restored.
 func HoldProblem() api.Problem {
-	return api.Problem{Kind: "hold",
-		Object: api.ProblemServer, Severity: api.SeverityError, Summary: "The cluster is on hold",
+	return rated(api.Problem{Kind: "hold",
+		Object: api.ProblemServer, Summary: "The cluster is on hold",
 		Reason: "Its state was restored and may be out of date, so no job with data is placed or stopped, and it makes no backups.",
-		Hint:   "To see the differences and end the hold, run 'cube operator resume'."}
+		Hint:   "To see the differences and end the hold, run 'cube operator resume'."})
 }

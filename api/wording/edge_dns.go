@@ -9,8 +9,8 @@ import (
 )
 
 func dnsProblem(name, summary, why, hint string) api.Problem {
-	return api.Problem{Object: api.ProblemRoute, Name: name, Severity: api.SeverityWarning, Summary: summary,
-		Reason: why, Hint: hint, Kind: "edge-dns"}
+	return rated(api.Problem{Object: api.ProblemRoute, Name: name, Summary: summary,
+		Reason: why, Hint: hint, Kind: "edge-dns"})
 }
 
 // aboutRecord ties a problem to the node that a record points to.
@@ -68,18 +68,18 @@ func StaleRecordProblem(name, recordType string, a netip.Addr, nodeID, node, sta
 
 // EdgeProbeProblem says that the leader gets no good answer from the edge of a node that is up.
 func EdgeProbeProblem(n *api.Node, target netip.AddrPort, err error) api.Problem {
-	return api.Problem{ID: "probe/" + target.String(), Kind: api.KindEdgeProbe, NodeID: n.ID,
-		Object: api.ProblemNode, Name: n.Name, Severity: api.SeverityWarning,
+	return rated(api.Problem{ID: "probe/" + target.String(), Kind: api.KindEdgeProbe, NodeID: n.ID,
+		Object: api.ProblemNode, Name: n.Name,
 		Summary: "Edge fails its probe", Reason: fmt.Sprintf("The leader's last result was: %v.", err),
-		Hint: fmt.Sprintf("Check that the servers can reach %s.", target)}
+		Hint: fmt.Sprintf("Check that the servers can reach %s.", target)})
 }
 
 // EdgeAddressProblem says that an edge has no public address, or one that no operator has accepted.
 func EdgeAddressProblem(node string, claimed []netip.Addr) api.Problem {
-	p := api.Problem{Kind: "edge-address",
-		Object: api.ProblemNode, Name: node, Severity: api.SeverityWarning,
+	p := rated(api.Problem{Kind: "edge-address",
+		Object: api.ProblemNode, Name: node,
 		Summary: "Edge has no public address", Reason: "It can't be added to DNS.",
-		Hint: "Set public_addresses in its edge block, restart its agent, and run 'cube node edge -allow " + node + "'."}
+		Hint: "Set public_addresses in its edge block, restart its agent, and run 'cube node edge -allow " + node + "'."})
 	if len(claimed) > 0 {
 		p.Summary = "Edge has a new public address"
 		p.Reason = "It now reports " + strings.Trim(fmt.Sprint(claimed), "[]") + "."

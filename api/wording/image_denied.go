@@ -38,13 +38,13 @@ func ImageDeniedProblem(n *api.Node, job, image string, mayLogIn bool) api.Probl
 		hint += fmt.Sprintf(" Also add namespace %s to a registry block for %s in that agent's configuration.",
 			namespace, registry)
 	}
-	return api.Problem{
-		ID:   fmt.Sprintf("%s/%s/%s/%s", api.KindImageDenied, n.ID, registry, namespace),
-		Kind: api.KindImageDenied, Severity: api.SeverityWarning,
+	return rated(api.Problem{
+		ID:     fmt.Sprintf("%s/%s/%s/%s", api.KindImageDenied, n.ID, registry, namespace),
+		Kind:   api.KindImageDenied,
 		Object: api.ProblemNode, Name: n.Name, NodeID: n.ID, Job: job,
 		Summary: "Node cannot pull from " + registry,
 		Reason: fmt.Sprintf("The registry denies it the image %s, so job %s can't start there, for example when another node fails.",
 			name, job),
 		Hint: hint,
-	}
+	})
 }

@@ -77,7 +77,7 @@ func MixedImagesProblem(job string, c *[2]model.NodeImage) api.Problem {
 	if c[0].Node == c[1].Node {
 		hint = "To run the newer one everywhere, run 'cube task restart " + job + "'."
 	}
-	return jobProblem(api.KindMixedImages, job, api.SeverityWarning, "Instances run different code",
+	return jobProblem(api.KindMixedImages, job, "Instances run different code",
 		"Image "+c[0].Image+" is "+MixedImages(c), hint)
 }
 

@@ -8,20 +8,27 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/problemkind"
 	"cube/api/reason"
 	"cube/internal/model"
 )
 
-func jobProblem(kind, job string, severity api.Severity, summary, reason, hint string) api.Problem {
-	return api.Problem{Kind: kind, Object: api.ProblemJob, Name: job, Job: job, Severity: severity, Summary: summary,
-		Reason: strings.TrimSuffix(reason, ".") + ".", Hint: hint}
+// rated gives a problem the usual severity of its kind.
+func rated(p api.Problem) api.Problem {
+	p.Severity = problemkind.Of(p.Kind).Severity
+	return p
+}
+
+func jobProblem(kind, job, summary, reason, hint string) api.Problem {
+	return rated(api.Problem{Kind: kind, Object: api.ProblemJob, Name: job, Job: job, Summary: summary,
+		Reason: strings.TrimSuffix(reason, ".") + ".", Hint: hint})
 }
 
 // NotPlacedProblem describes a task with instances that the scheduler could not place. nearest is the node that comes
 // closest to fitting, or nil if there is none.
 func NotPlacedProblem(j *api.Job, e *api.Explanation, nearest *api.NodeDiagnosis) api.Problem {
 	missing := e.Wanted - e.Placed
-	p := jobProblem(api.KindNotPlaced, j.Name, api.SeverityError,
+	p := jobProblem(api.KindNotPlaced, j.Name,
 		someInstances(missing, e.Wanted, TaskLabel(j, e.Task))+" not placed", whyNotPlaced(e), "")
 	stuck := e.NoNodeFits() || e.GaveUp
 	if j.Type.Completes() || !stuck {
@@ -61,7 +68,7 @@ func someInstances(n, of int, label string) string {
 
 // UnexplainedProblem describes instances that should run, and for whose absence Cube has no better explanation.
 func UnexplainedProblem(j *api.Job, missing int) api.Problem {
-	return jobProblem(api.KindWaiting, j.Name, api.SeverityWarning, count(missing, "instance")+" not placed",
+	return jobProblem(api.KindWaiting, j.Name, count(missing, "instance")+" not placed",
 		"They are waiting for the scheduler, which has given no reason", explainHint(j.Name))
 }
 
@@ -144,25 +151,28 @@ type FailingInstances struct {
 	Batch          bool   // the job runs to completion
 }
 
-func (f *FailingInstances) describe(kind string, severity api.Severity, state, verb, detail, hint string) api.Problem {
+func (f *FailingInstances) describe(kind, state, verb, detail, hint string) api.Problem {
 	name := api.InstanceName(f.Row.Job, f.Row.Task, f.Row.Slot)
 	reason := fmt.Sprintf("Instance %s on %s %s", name, f.Node, verb)
 	if detail != "" {
 		reason += ": " + detail
 	}
 	summary := someInstances(f.Count, max(f.Count, f.Desired), f.Label) + " " + state
-	p := jobProblem(kind, f.Row.Job, severity, summary, reason, hint)
+	p := jobProblem(kind, f.Row.Job, summary, reason, hint)
 	p.NodeID = f.Row.Node
+	if p.Severity == api.SeverityError && f.Row.Failure != model.FailureNone {
+		p.Cause = fmt.Sprint(f.Row.Failure)
+	}
 	return p
 }
 
 func (f *FailingInstances) cannotStart(state, verb, detail, hint string) api.Problem {
-	return f.describe(api.KindCannotStart, api.SeverityError, state, verb, detail, hint)
+	return f.describe(api.KindCannotStart, state, verb, detail, hint)
 }
 
 // UnreachableProblem describes instances whose node is down or has lost its engine, and that have not been replaced.
 func UnreachableProblem(f *FailingInstances) api.Problem {
-	return f.describe(api.KindUnreachable, api.SeverityWarning, "out of reach", "is waiting for its node", "",
+	return f.describe(api.KindUnreachable, "out of reach", "is waiting for its node", "",
 		"To see what is wrong with the node, run 'cube node status "+f.Node+"'.")
 }
 
@@ -171,14 +181,13 @@ func FailureProblem(f *FailingInstances, t *api.Task) api.Problem {
 	logs := "'cube task logs " + f.Row.Job + "'"
 	state := "crashing"
 	verb := "has been restarted " + count(int(f.Row.Restarts), "time")
-	severity := api.SeverityError
 	kind := api.KindCrashing
 	switch {
 	case f.Row.Phase == api.PhaseFailed:
 		state, verb = "failed", "has failed"
 	case f.Row.CrashedOnce() || f.Batch: // A batch job has attempts left.
 		kind = api.KindRestarted
-		state, verb, severity = "restarted", "has exited", api.SeverityWarning
+		state, verb = "restarted", "has exited"
 	}
 	// The message is cleared when an instance runs again, but the cause of its last exit is kept.
 	message := ""
@@ -217,12 +226,12 @@ func FailureProblem(f *FailingInstances, t *api.Task) api.Problem {
 	case model.FailureStart, model.FailurePortTaken:
 		return f.cannotStart("cannot start", "is not running", cmp.Or(message, retrying), startHint(f))
 	case model.FailureOOM:
-		return f.describe(api.KindOutOfMemory, api.SeverityError, "out of memory", verb,
+		return f.describe(api.KindOutOfMemory, "out of memory", verb,
 			cmp.Or(message, "out of memory"), memoryHint(f, t))
 	case model.FailureCheck:
-		return f.describe(kind, severity, state, verb, cmp.Or(message, "its health check failed"), checkHint(f))
+		return f.describe(kind, state, verb, cmp.Or(message, "its health check failed"), checkHint(f))
 	case model.FailureTimeout:
-		return f.describe(kind, severity, state, verb, cmp.Or(message, "it exceeded its time limit"),
+		return f.describe(kind, state, verb, cmp.Or(message, "it exceeded its time limit"),
 			"Raise max_run_duration, or find out why it is slow with "+logs+".")
 	}
 	hint := "The program's output usually shows the cause: run " + logs + "."
@@ -233,7 +242,11 @@ func FailureProblem(f *FailingInstances, t *api.Task) api.Problem {
 		hint += " To try again, run 'cube task restart " + f.Row.Job + "/" + t.Name + "'."
 	}
 	exit := api.ExitText(int(f.Status.ExitCode), int(f.Status.Signal))
-	return f.describe(kind, severity, state, verb, cmp.Or(message, exit), hint)
+	p := f.describe(kind, state, verb, cmp.Or(message, exit), hint)
+	if f.Batch && p.Cause != "" { // A service's code comes and goes with its restarts.
+		p.Cause = exit
+	}
+	return p
 }
 
 func memoryHint(f *FailingInstances, t *api.Task) string {
@@ -258,10 +271,6 @@ func memoryHint(f *FailingInstances, t *api.Task) string {
 
 // UnhealthyProblem describes running instances whose checks fail. t is their task.
 func UnhealthyProblem(f *FailingInstances, t *api.Task) api.Problem {
-	severity := api.SeverityWarning
-	if f.Count >= f.Desired {
-		severity = api.SeverityError
-	}
 	hint := checkHint(f)
 	if !model.ListensElsewhere(f.Status.Message) {
 		hint += " If the program hangs, run 'cube task restart " + f.Row.Job + "/" + t.Name + "'."
@@ -274,17 +283,21 @@ func UnhealthyProblem(f *FailingInstances, t *api.Task) api.Problem {
 	if failsOver && !knowsRoles && f.Count == t.Count-1 {
 		hint = "If the check only passes on a primary, set routing_only = true in it. " + hint
 	}
-	return f.describe(api.KindUnhealthy, severity, "unhealthy", "is failing its health check",
-		Reason(f.Status.Message), hint)
+	p := f.describe(api.KindUnhealthy, "unhealthy", "is failing its health check", Reason(f.Status.Message), hint)
+	p.Cause = p.Kind // Unlike a crash, a hang lasts until somebody acts.
+	if f.Count >= f.Desired {
+		p.Severity = api.SeverityError
+	}
+	return p
 }
 
 // SlowStartProblem describes instances that are taking unusually long to start or to become healthy.
 func SlowStartProblem(f *FailingInstances) api.Problem {
 	if f.Row.Phase == api.PhaseRunning {
-		return f.describe(api.KindSlowStart, api.SeverityWarning, "not healthy yet",
+		return f.describe(api.KindSlowStart, "not healthy yet",
 			"has not passed its health check yet", Reason(f.Status.Message), checkHint(f))
 	}
-	return f.describe(api.KindSlowStart, api.SeverityWarning, "slow to start", "has not started yet",
+	return f.describe(api.KindSlowStart, "slow to start", "has not started yet",
 		Reason(f.Status.Message), explainHint(f.Row.Job))
 }
 
@@ -322,13 +335,13 @@ func DeploymentProblem(d *model.Deployment) api.Problem {
 		if reason.Has(d.Reason, reason.MoreErrors) {
 			retry = "Run 'cube task logs " + d.Job + "' to find the cause. If the errors are expected, set ignore_errors = true in the update block."
 		}
-		return jobProblem(api.KindUpdateFailed, d.Job, api.SeverityError, update+" failed",
+		return jobProblem(api.KindUpdateFailed, d.Job, update+" failed",
 			"The deployment stopped: "+Reason(d.Reason), retry)
 	case api.DeploymentPaused:
-		return jobProblem(api.KindUpdateWaits, d.Job, api.SeverityWarning, update+" is paused",
+		return jobProblem(api.KindUpdateWaits, d.Job, update+" is paused",
 			"It was paused by "+cmp.Or(d.By, "a user"), "To continue, run "+command("resume")+".")
 	}
-	return jobProblem(api.KindUpdateWaits, d.Job, api.SeverityWarning, update+" is waiting for promotion",
+	return jobProblem(api.KindUpdateWaits, d.Job, update+" is waiting for promotion",
 		"All canaries are healthy", "To update the other instances, run "+command("promote")+".")
 }
 
@@ -339,7 +352,7 @@ func AwaitedReleaseProblem(j *api.Job, w model.ReleaseWait, launched *api.Job) a
 	if launched != nil {
 		reason += fmt.Sprintf(". Its runs use version %d", launched.Version)
 	}
-	return jobProblem("release-failed", j.Name, api.SeverityError, fmt.Sprintf("Version %d cannot start", j.Version),
+	return jobProblem("release-failed", j.Name, fmt.Sprintf("Version %d cannot start", j.Version),
 		reason, "Fix the step or go back to the earlier code, and run the task file again.")
 }
 
@@ -349,14 +362,14 @@ func LapsedTokenProblem(j *api.Job, t *api.Task, by api.Submitter) api.Problem {
 	if j.IsRun() {
 		fix = "Stop this run. Then run the task file again, and dispatch another."
 	}
-	return jobProblem("task-token", j.Name, api.SeverityError, "Task "+t.Name+" can no longer use the API",
+	return jobProblem("task-token", j.Name, "Task "+t.Name+" can no longer use the API",
 		fmt.Sprintf("Its token has the role %s from %s, whose access was revoked or has expired", t.API.Role,
 			strings.TrimPrefix(by.Subjects[0], "user:")), fix)
 }
 
 // RotatedTokenProblem describes a task with an instance whose token is older than the root certificate.
 func RotatedTokenProblem(j *api.Job, t *api.Task) api.Problem {
-	return jobProblem("task-token", j.Name, api.SeverityError, "Task "+t.Name+" can no longer use the API",
+	return jobProblem("task-token", j.Name, "Task "+t.Name+" can no longer use the API",
 		"Its token ended when the root certificate was replaced",
 		"To give it a new token, run 'cube task restart "+j.Name+"'.")
 }
@@ -376,7 +389,7 @@ func BlockedScheduleProblem(j *api.Job) api.Problem {
 		hint = "If that run hangs, run 'cube task stop " + run + "'. Then, to make up for the skipped run, run 'cube task dispatch " +
 			j.Name + "'. To limit future runs, set max_run_duration."
 	}
-	return jobProblem(api.KindRunsSkipped, j.Name, api.SeverityError, "Scheduled runs are being skipped",
+	return jobProblem(api.KindRunsSkipped, j.Name, "Scheduled runs are being skipped",
 		"The run at "+j.Periodic.Local(j.Launched.Time)+" was not started: "+Reason(j.Launched.Note), hint)
 }
 
@@ -387,12 +400,12 @@ func CutShortProblem(f *FailingInstances, why api.Reason) api.Problem {
 	if f.Row.Phase == api.PhaseLost {
 		verb = "was lost, and may or may not have done its work"
 	}
-	return f.describe(api.KindRunCutShort, api.SeverityError, "cut short", verb, Reason(why), "")
+	return f.describe(api.KindRunCutShort, "cut short", verb, Reason(why), "")
 }
 
 // IncompleteRunProblem describes a scheduled run that has failed, and has no instance that says why.
 func IncompleteRunProblem(run *api.Job) api.Problem {
-	return jobProblem(api.KindRunCutShort, run.Name, api.SeverityError, "The run did not complete",
+	return jobProblem(api.KindRunCutShort, run.Name, "The run did not complete",
 		"Its node has been removed, or it has found none in time", "")
 }
 
@@ -404,7 +417,7 @@ func WithDispatchHint(p api.Problem, parent string) api.Problem {
 
 // MissedRunProblem describes a periodic job whose run at the given time did not start. why may be empty.
 func MissedRunProblem(j *api.Job, at time.Time, why api.Reason) api.Problem {
-	return jobProblem(api.KindRunMissed, j.Name, api.SeverityWarning, "A scheduled run was missed",
+	return jobProblem(api.KindRunMissed, j.Name, "A scheduled run was missed",
 		"The run at "+j.Periodic.Local(at)+" was not started: "+cmp.Or(Reason(why), "the leader's log says why"),
 		"To make up for it, run 'cube task dispatch "+j.Name+"'.")
 }

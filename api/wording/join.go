@@ -15,11 +15,11 @@ const UnreachableServerFix = "Allow TCP port 5556 to it, and behind NAT, forward
 
 // UnreachableServerProblem describes a server that was accepted, but that the leader can't add to Raft.
 func UnreachableServerProblem(name, address string) api.Problem {
-	return api.Problem{Kind: "cannot-join",
-		Object: api.ProblemServer, Name: name, Severity: api.SeverityError,
+	return rated(api.Problem{Kind: "cannot-join",
+		Object: api.ProblemServer, Name: name,
 		Summary: "Server can't join",
 		Reason:  fmt.Sprintf("%s was accepted, but the leader can't connect to it at %s.", name, address),
-		Hint:    fmt.Sprintf("%s: run 'cube node remove %s', and join without -server.", UnreachableServerFix, name)}
+		Hint:    fmt.Sprintf("%s: run 'cube node remove %s', and join without -server.", UnreachableServerFix, name)})
 }
 
 // UnregisteredNodeProblem describes a client that was accepted and runs, but has not become a node.
@@ -39,11 +39,11 @@ func copyChoices(flags string) string {
 
 // CopiedMachineProblem describes a copy of a member that waits at the given address.
 func CopiedMachineProblem(role api.Role, name, address string) api.Problem {
-	p := api.Problem{ID: "copy/" + address, Kind: "copied-machine",
-		Object: api.ProblemNode, Name: name, Severity: api.SeverityWarning,
+	p := rated(api.Problem{ID: "copy/" + address, Kind: "copied-machine",
+		Object: api.ProblemNode, Name: name,
 		Summary: "A copy of the machine is waiting",
 		Reason:  fmt.Sprintf("The machine at %s has the identity of %s, but an older state. It runs nothing.", address, name),
-		Hint:    copyChoices("")}
+		Hint:    copyChoices("")})
 	if role == api.RoleServer {
 		p.Object = api.ProblemServer
 	}

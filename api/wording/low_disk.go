@@ -23,9 +23,9 @@ func LowDisk(d api.LowDisk) string {
 
 // LowDiskProblem describes such a disk of a node or a server.
 func LowDiskProblem(object api.ProblemObject, id, machine string, d api.LowDisk) api.Problem {
-	p := api.Problem{ID: "disk/" + id + d.Mount, Kind: api.KindDiskLow,
-		Object: object, Name: machine, Severity: api.SeverityError, Summary: "Disk is almost full",
-		Reason: "On " + machine + ", " + LowDisk(d) + "." + diskUse(d.Use), Hint: lowDiskHint(d)}
+	p := rated(api.Problem{ID: "disk/" + id + d.Mount, Kind: api.KindDiskLow,
+		Object: object, Name: machine, Summary: "Disk is almost full",
+		Reason: "On " + machine + ", " + LowDisk(d) + "." + diskUse(d.Use), Hint: lowDiskHint(d)})
 	switch d.Level {
 	case api.DiskLow:
 		p.Severity = api.SeverityWarning

@@ -15,10 +15,10 @@ func InMaintenance(host string) string {
 
 // MaintenanceProblem keeps maintenance from being forgotten.
 func MaintenanceProblem(job string, m api.Maintenance) api.Problem {
-	return api.Problem{Kind: api.KindMaintenance,
-		Object: api.ProblemRoute, Name: m.Host, Severity: api.SeverityWarning, Summary: "In maintenance",
+	return rated(api.Problem{Kind: api.KindMaintenance,
+		Object: api.ProblemRoute, Name: m.Host, Summary: "In maintenance",
 		Reason: "Visitors get a maintenance page instead of job " + job + ".",
-		Hint:   "To end it, run 'cube route maintenance off " + m.Host + "'."}
+		Hint:   "To end it, run 'cube route maintenance off " + m.Host + "'."})
 }
 
 // UnusablePassword explains why a route refuses everybody.

@@ -70,9 +70,9 @@ func NodeTroubleProblems(n *api.Node, needsDocker bool) (problems []api.Problem)
 		troubles = append(driverTroubles(n, needsDocker), troubles...)
 	}
 	for _, t := range troubles {
-		problems = append(problems, api.Problem{ID: "trouble/" + n.ID + "/" + t.key, Kind: "node-trouble",
-			Object: api.ProblemNode, Name: n.Name, NodeID: n.ID, Severity: api.SeverityWarning, Summary: t.summary,
-			Reason: "The node reports: " + brief.Text(t.text, maxTrouble), Hint: t.hint})
+		problems = append(problems, rated(api.Problem{ID: "trouble/" + n.ID + "/" + t.key, Kind: "node-trouble",
+			Object: api.ProblemNode, Name: n.Name, NodeID: n.ID, Summary: t.summary,
+			Reason: "The node reports: " + brief.Text(t.text, maxTrouble), Hint: t.hint}))
 	}
 	return problems
 }

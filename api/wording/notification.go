@@ -63,10 +63,10 @@ func NotifyTest(webhook, server string) string {
 
 // WebhookProblem describes a webhook whose latest delivery failed.
 func WebhookProblem(server, webhook, failure string) api.Problem {
-	return api.Problem{ID: WebhookProblemID(webhook), Kind: "webhook",
-		Object: api.ProblemServer, Name: server, Severity: api.SeverityWarning,
+	return rated(api.Problem{ID: WebhookProblemID(webhook), Kind: "webhook",
+		Object: api.ProblemServer, Name: server,
 		Summary: fmt.Sprintf("Webhook %q is failing", webhook), Reason: "The latest attempt failed: " + failure + ".",
-		Hint: "Check the webhook. To change its URL, use 'cube settings apply'. To try again right away, run 'cube operator notify test " + webhook + "'."}
+		Hint: "Check the webhook. To change its URL, use 'cube settings apply'. To try again right away, run 'cube operator notify test " + webhook + "'."})
 }
 
 // WebhookProblemID returns the ID of a WebhookProblem.
@@ -74,8 +74,8 @@ func WebhookProblemID(webhook string) string { return "webhook/" + webhook }
 
 // HeartbeatProblem says why the latest heartbeat did not arrive.
 func HeartbeatProblem(server, failure string) api.Problem {
-	return api.Problem{ID: "heartbeat", Kind: api.KindHeartbeat, Object: api.ProblemServer, Name: server,
-		Severity: api.SeverityWarning, Summary: "The heartbeat has stopped",
-		Reason: "The latest one did not arrive: " + failure + ".",
-		Hint:   "Check the heartbeat and notify blocks in 'cube settings show', and the services behind their URLs."}
+	return rated(api.Problem{ID: "heartbeat", Kind: api.KindHeartbeat, Object: api.ProblemServer, Name: server,
+		Summary: "The heartbeat has stopped",
+		Reason:  "The latest one did not arrive: " + failure + ".",
+		Hint:    "Check the heartbeat and notify blocks in 'cube settings show', and the services behind their URLs."})
 }

@@ -1,6 +1,7 @@
 package wording
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,23 +11,38 @@ import (
 	"cube/api/brief"
 )
 
-// maxLines limits the lists in a message, which is read on a phone.
-const maxLines = 8
+// A message is read on a phone, so its lists are limited.
+const (
+	maxLines        = 4
+	maxMessageSites = 5
+)
 
-// ProblemOpened is the message about a new problem. What matters most comes first, as a chat may cut off the end.
+// ProblemOpened is the message about a problem. It has what visitors get, the cause, and the next step.
 func ProblemOpened(p *api.Problem) string {
-	lines := []string{severityLabel(p.Severity) + p.Headline(), p.Impact, p.Reason}
+	lines := []string{p.Headline(), p.Reason}
+	if p.Visitors != "" {
+		lines = []string{p.Visitors, "Cause: " + p.Headline() + ". " + p.Reason}
+	}
+	if p.Visitors != "" && p.Object == api.ProblemJob { // Its summary would name the sites again.
+		lines[1] = "Cause: " + p.Reason
+	}
+	if p.Kind == api.KindRouteFailing { // The first line has its reason too.
+		lines[1] = "Cause: Cube sees no other problem with job " + p.Name + "."
+	}
 	if p.Hint != "" {
 		lines = append(lines, "Fix: "+p.Hint)
 	}
-	var consequences []string
+	var others []string
 	for _, c := range p.Consequences {
-		consequences = append(consequences, Consequence(&c))
+		if name := cmp.Or(c.Job, c.Name); name != p.Name && !slices.Contains(others, name) {
+			others = append(others, name)
+		}
 	}
-	if len(consequences) > 0 {
-		lines = append(lines, "Consequences:", bullets(consequences))
+	if len(others) > 0 {
+		lines = append(lines, "It also affects "+brief.List(others, maxMessageSites)+": see 'cube status'.")
 	}
-	return strings.Join(slices.DeleteFunc(lines, func(line string) bool { return line == "" }), "\n")
+	lines = slices.DeleteFunc(lines, func(line string) bool { return line == "" })
+	return severityLabel(p.Severity) + strings.Join(lines, "\n")
 }
 
 // Consequence describes a problem beneath its cause. A job's reason would only repeat that cause. The others say what
@@ -48,36 +64,57 @@ func ProblemsOpened(all []api.Problem) string {
 			severity = p.Severity
 		}
 	}
-	text := severityLabel(severity) + count(len(all), "new problem") + ". For causes and fixes, run 'cube status'.\n"
+	text := count(len(all), "new problem") + ". For causes and fixes, run 'cube status'.\n"
 	if len(sites) > 0 {
 		slices.Sort(sites)
-		text += "Affected sites: " + brief.List(slices.Compact(sites), 10) + "\n"
+		text = "Requests to " + brief.List(slices.Compact(sites), 2*maxMessageSites) + " are failing\n" + text
 	}
-	return text + byKind(all)
+	return severityLabel(severity) + text + byKind(all)
 }
 
 // NodeRemoved explains why a removed node's problem has ended. Without it, readers would think that the node is back.
 const NodeRemoved = "This has ended because the node was removed from the cluster."
 
-// ProblemEnded is the message about the end of a problem. p.Reason may say why it has ended. returns is how often it
-// came back, if it was flapping.
+// ProblemEnded is the message about the end of a problem. p.Sites are those that work again, and p.Reason may say why
+// it has ended. returns is how often it came back, if it was flapping.
 func ProblemEnded(p *api.Problem, end time.Time, returns int) string {
-	text := "Resolved after " + roundedDuration(end.Sub(p.Since)) + ": " + p.Headline()
-	if p.Reason != "" {
-		text += "\n" + p.Reason
+	text := "Resolved after " + roundedDuration(end.Sub(p.Since)) + ": "
+	if len(p.Sites) > 0 {
+		text += sitesBack(p.Sites) + "\nThe problem was: "
 	}
+	text = strings.TrimSpace(text + p.Headline() + "\n" + p.Reason)
 	if p.Object == api.ProblemToken {
 		text += "\nThe token has been revoked, or has now expired."
 	}
 	if returns > 0 {
-		text += "\nIt had come back " + count(returns, "time") + "."
+		text += "\nIt had come back " + count(returns, "time") + ", and last ended at " + formatMoment(end) + "."
 	}
 	return text
 }
 
+// SitesRecovered is the message about sites that work again, although their problem goes on.
+func SitesRecovered(sites []string, p *api.Problem) string {
+	return "Update: " + sitesBack(sites) + "\nStill open: " + p.Headline()
+}
+
+func sitesBack(sites []string) string {
+	if len(sites) == 1 {
+		return sites[0] + " is back"
+	}
+	return brief.List(sites, maxMessageSites) + " are back"
+}
+
 // ProblemsEnded is the summary of many problems that have ended.
 func ProblemsEnded(all []api.Problem) string {
-	return "Resolved: " + count(len(all), "problem") + "\n" + byKind(all)
+	text := "Resolved: " + count(len(all), "problem")
+	var sites []string
+	for _, p := range all {
+		sites = append(sites, p.Sites...)
+	}
+	if len(sites) > 0 {
+		text += ". " + sitesBack(sites)
+	}
+	return text + "\n" + byKind(all)
 }
 
 // Flapping is added to the last message about a problem that comes and goes.

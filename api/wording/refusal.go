@@ -222,8 +222,8 @@ func RefusalProblem(job string, v api.RefusalView, other *api.Problem) *api.Prob
 }
 
 func refusalProblem(job, task, summary, why string) api.Problem {
-	return api.Problem{ID: "refused/" + job, Kind: api.KindRefused, Object: api.ProblemJob, Name: job, Job: job,
-		Task: task, Severity: api.SeverityWarning, Summary: summary, Reason: why}
+	return rated(api.Problem{ID: "refused/" + job, Kind: api.KindRefused, Object: api.ProblemJob, Name: job, Job: job,
+		Task: task, Summary: summary, Reason: why})
 }
 
 func endSentence(text string) string {

@@ -69,10 +69,10 @@ func roughlyAgo(t, now time.Time) string {
 // RehearsalProblem describes a scheduled rehearsal that has failed. ok is false if none has since the last pass.
 func RehearsalProblem(d *api.VolumeData) (_ api.Problem, ok bool) {
 	f := d.Rehearsals.Failed
-	return api.Problem{ID: "rehearsal/" + d.NodeID + "/" + d.Volume, Kind: "rehearsal-failed", Job: d.Job,
-		Object: api.ProblemVolume, Name: d.Volume, Severity: api.SeverityError, Summary: "Rehearsal failed",
+	return rated(api.Problem{ID: "rehearsal/" + d.NodeID + "/" + d.Volume, Kind: "rehearsal-failed", Job: d.Job,
+		Object: api.ProblemVolume, Name: d.Volume, Summary: "Rehearsal failed",
 		Reason: fmt.Sprintf("A copy of the backup of volume %s didn't work at %s: %s. Production was not touched.",
 			d.Volume, formatMoment(f.Time), strings.TrimSuffix(f.Failure, ".")),
 		Hint: fmt.Sprintf("Run 'cube volume backup now %[1]s' for a new backup, and then 'cube volume backup rehearse %[1]s'. The problem ends when a rehearsal passes. If the database can't start without its machine, set rehearse = false in its backup block.", d.Arguments()),
-	}, f.Scheduled
+	}), f.Scheduled
 }

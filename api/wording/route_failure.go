@@ -2,6 +2,7 @@ package wording
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"cube/api"
@@ -59,7 +60,7 @@ func RouteFailureProblem(job string, failures []api.RouteFailure) api.Problem {
 	if worst.Percent < 100 { // The edges watch for a while before they believe a recovery.
 		hint += " After a fix, this problem stays for up to a minute."
 	}
-	return jobProblem(api.KindRouteFailing, job, api.SeverityError, "Requests to "+brief.List(names, 2)+" are failing",
+	return jobProblem(api.KindRouteFailing, job, "Requests to "+brief.List(names, 2)+" are failing",
 		"At "+worst.Route+", "+RouteFailure(worst), hint)
 }
 
@@ -73,11 +74,15 @@ func WithRouteFailures(p api.Problem, failures []api.RouteFailure) api.Problem {
 
 // Sites are those that suffer from one problem. Lacking has the sites whose own task runs, but depends on one that is
 // down.
-type Sites struct{ Down, Lacking, Failing []string }
+type Sites struct {
+	Down, Lacking, Failing []string
+	Worst                  api.RouteFailure // of those that are down or failing
+}
 
 // WithImpact adds what the visitors of the sites get. If a job's problem takes a site down, that becomes its headline:
 // "2 of 2 instances restarted" doesn't sound like an outage.
 func WithImpact(p api.Problem, s Sites) api.Problem {
+	p.Visitors = visitorsGet(s)
 	if p.Kind == api.KindRouteFailing { // Its summary says so already.
 		return p
 	}
@@ -96,6 +101,19 @@ func WithImpact(p api.Problem, s Sites) api.Problem {
 }
 
 const maxHeadlineSites = 2
+
+func visitorsGet(s Sites) string {
+	sites := brief.List(slices.Concat(s.Down, s.Failing, s.Lacking), maxMessageSites)
+	switch cause := s.Worst.Cause; {
+	case cause == "":
+		return "Requests to " + sites + " probably fail: a task that they need is down"
+	case cause == api.OutcomeNoEdge:
+		return "Requests to " + sites + " get no answer"
+	case cause == api.OutcomeNoInstance && s.Worst.Percent == 100:
+		return "Requests to " + sites + " are failing: visitors get error 503"
+	}
+	return "Requests to " + sites + " are failing: " + RouteFailure(s.Worst)
+}
 
 func siteImpact(down, lacking, failing []string) string {
 	var sentences []string

@@ -24,17 +24,17 @@ func UnsupportedSetupProblems(n *api.Node) (problems []api.Problem) {
 		return nil
 	}
 	if version := n.Attributes[api.AttributeOldRestic]; version != "" {
-		problems = append(problems, api.Problem{Kind: "old-restic", NodeID: n.ID,
-			Object: api.ProblemNode, Name: n.Name, Severity: api.SeverityWarning, Summary: "restic is too old",
+		problems = append(problems, rated(api.Problem{Kind: "old-restic", NodeID: n.ID,
+			Object: api.ProblemNode, Name: n.Name, Summary: "restic is too old",
 			Reason: "The node has restic " + version + ", but backups of volumes need " + api.MinResticVersion + " or later.",
-			Hint:   OldResticAdvice + "."})
+			Hint:   OldResticAdvice + "."}))
 	}
 	if n.RemapsUsers() {
-		problems = append(problems, api.Problem{Kind: "userns-remap", NodeID: n.ID,
-			Object: api.ProblemNode, Name: n.Name, Severity: api.SeverityWarning,
+		problems = append(problems, rated(api.Problem{Kind: "userns-remap", NodeID: n.ID,
+			Object: api.ProblemNode, Name: n.Name,
 			Summary: "Docker's userns-remap is not supported",
 			Reason:  "Tasks on this node may be unable to use their volumes, secret files and seeds.",
-			Hint:    UsernsRemapAdvice + "."})
+			Hint:    UsernsRemapAdvice + "."}))
 	}
 	return problems
 }

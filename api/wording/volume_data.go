@@ -16,9 +16,9 @@ func VolumeBackupProblem(d *api.VolumeData, now time.Time) (_ api.Problem, ok bo
 	if store == nil {
 		return api.Problem{}, false
 	}
-	p := api.Problem{ID: "backup/" + d.NodeID + "/" + d.Volume, Kind: "backup-" + string(fault),
+	p := rated(api.Problem{ID: "backup/" + d.NodeID + "/" + d.Volume, Kind: "backup-" + string(fault),
 		Job: d.Job, NodeID: d.NodeID,
-		Object: api.ProblemVolume, Name: d.Volume, Severity: api.SeverityError}
+		Object: api.ProblemVolume, Name: d.Volume})
 	what := "volume " + d.Volume + " on " + d.NodeName
 	backUp := "'cube volume backup now " + d.Arguments() + "'"
 	switch fault {
@@ -77,10 +77,10 @@ func VolumeBackupProblem(d *api.VolumeData, now time.Time) (_ api.Problem, ok bo
 func LogGapProblem(d *api.VolumeData, now time.Time) (_ api.Problem, ok bool) {
 	for _, store := range d.Backups {
 		if store.Log != nil && now.Sub(store.Log.Gap) < time.Hour {
-			return api.Problem{Kind: api.KindBackupGap, Job: d.Job, NodeID: d.NodeID, Object: api.ProblemVolume,
-				Name: d.Volume, Severity: api.SeverityWarning, Summary: "Continuous backup has a gap",
+			return rated(api.Problem{Kind: api.KindBackupGap, Job: d.Job, NodeID: d.NodeID, Object: api.ProblemVolume,
+				Name: d.Volume, Summary: "Continuous backup has a gap",
 				Reason: fmt.Sprintf("Some moments before %s can't be restored from %s.", formatMoment(store.Log.Gap), store.To),
-				Hint:   "To see what can be restored, run 'cube volume backup list'. This notice ends after an hour."}, true
+				Hint:   "To see what can be restored, run 'cube volume backup list'. This notice ends after an hour."}), true
 		}
 	}
 	return api.Problem{}, false
@@ -88,10 +88,10 @@ func LogGapProblem(d *api.VolumeData, now time.Time) (_ api.Problem, ok bool) {
 
 // NoStoreProblem describes a volume that should be backed up, in a cluster without a store.
 func NoStoreProblem(b *api.VolumeBinding) api.Problem {
-	return api.Problem{ID: "backup/" + b.NodeID + "/" + b.Volume, Kind: "no-backup-store", Job: b.Job,
-		Object: api.ProblemVolume, Name: b.Volume, Severity: api.SeverityError, Summary: "Volume gets no backups",
+	return rated(api.Problem{ID: "backup/" + b.NodeID + "/" + b.Volume, Kind: "no-backup-store", Job: b.Job,
+		Object: api.ProblemVolume, Name: b.Volume, Summary: "Volume gets no backups",
 		Reason: "Job " + b.Job + " asks for backups, but the cluster has no store.",
-		Hint:   "Add a backup block to the cluster's settings with 'cube settings apply'."}
+		Hint:   "Add a backup block to the cluster's settings with 'cube settings apply'."})
 }
 
 // NoStoreWarning says that a run creates volumes which get no backups.
@@ -199,12 +199,12 @@ func EmptiedProblem(d *api.VolumeData, empty bool) api.Problem {
 	if !empty {
 		what, finding, start = "swapped", "is not the directory that had its data", "with the files that are there now"
 	}
-	return api.Problem{Kind: api.KindVolumeEmptied, NodeID: d.NodeID,
-		Object: api.ProblemVolume, Name: d.Volume, Severity: api.SeverityError,
+	return rated(api.Problem{Kind: api.KindVolumeEmptied, NodeID: d.NodeID,
+		Object: api.ProblemVolume, Name: d.Volume,
 		Summary: "Volume was " + what,
 		Reason:  fmt.Sprintf("Volume %s on %s %s, so Cube starts nothing on it.", d.Volume, d.NodeName, finding),
 		Hint: fmt.Sprintf("%sTo start %s, run 'cube volume release -node %s %s'.", hint, start, d.NodeName,
-			d.Volume)}
+			d.Volume)})
 }
 
 // StartedEmptyProblem describes a volume that has api.CopyRecord.StartedEmpty.
@@ -214,18 +214,18 @@ func StartedEmptyProblem(d *api.VolumeData, at time.Time) api.Problem {
 		backups = "It has backups."
 		hint = fmt.Sprintf("To get the files back, choose an ID from before then in 'cube volume backup list %s', and run 'cube volume restore %[1]s ID'. ", d.Arguments())
 	}
-	return api.Problem{Kind: api.KindStartedEmpty, NodeID: d.NodeID,
-		Object: api.ProblemVolume, Name: d.Volume, Severity: api.SeverityWarning, Summary: "Volume started empty",
+	return rated(api.Problem{Kind: api.KindStartedEmpty, NodeID: d.NodeID,
+		Object: api.ProblemVolume, Name: d.Volume, Summary: "Volume started empty",
 		Reason: fmt.Sprintf("Volume %s on %s had files, but was empty when its program started at %s. %s", d.Volume, d.NodeName, formatMoment(at), backups),
-		Hint:   hint + "If the program empties it by itself, keep a file such as .keep in it. This notice ends after a day."}
+		Hint:   hint + "If the program empties it by itself, keep a file such as .keep in it. This notice ends after a day."})
 }
 
 // SpareCopyProblem describes a copy of a volume whose instances have gone on without it.
 func SpareCopyProblem(node string, v *api.NodeVolume) api.Problem {
-	p := api.Problem{ID: "spare/" + node + "/" + v.Name, Kind: api.KindSpareCopy,
-		Object: api.ProblemVolume, Name: v.Name, Severity: api.SeverityWarning,
+	p := rated(api.Problem{ID: "spare/" + node + "/" + v.Name, Kind: api.KindSpareCopy,
+		Object: api.ProblemVolume, Name: v.Name,
 		Summary: "A second copy needs a decision",
-		Reason:  fmt.Sprintf("Node %s has a copy of volume %s that no instance uses. It may have writes that are in no backup and no other copy.", node, v.Name)}
+		Reason:  fmt.Sprintf("Node %s has a copy of volume %s that no instance uses. It may have writes that are in no backup and no other copy.", node, v.Name)})
 	if !v.LastWrite.IsZero() {
 		p.Reason += " It was last written at " + formatMoment(v.LastWrite) + "."
 	}
@@ -253,11 +253,11 @@ func LastCopyProblem(node string, v *api.NodeVolume) api.Problem {
 
 // UnreachableDataProblem describes a volume that a job needs, and whose node is down or removed.
 func UnreachableDataProblem(d *api.VolumeData) api.Problem {
-	p := api.Problem{Kind: api.KindDataUnreachable, Job: d.Job, NodeID: d.NodeID,
-		Object: api.ProblemVolume, Name: d.Volume, Severity: api.SeverityError,
+	p := rated(api.Problem{Kind: api.KindDataUnreachable, Job: d.Job, NodeID: d.NodeID,
+		Object: api.ProblemVolume, Name: d.Volume,
 		Summary: "Data of job " + d.Job + " is unreachable",
 		Reason:  fmt.Sprintf("Volume %s is on %s, which Cube can't reach.", d.Volume, d.NodeName),
-		Hint:    LostMachineAdvice(d.LostNode) + "."}
+		Hint:    LostMachineAdvice(d.LostNode) + "."})
 	if good := api.LastGoodBackup(d.Backups); good != nil {
 		p.Reason += " The last good backup is from " + formatMoment(good.LastGood) + logEnd(d) +
 			" The machine may still be taking writes."
@@ -279,18 +279,18 @@ func otherBackups(d *api.VolumeData) string {
 
 // DrainedDataProblem describes an instance that a drain has stopped, because it can't leave its volume.
 func DrainedDataProblem(b *api.VolumeBinding, n *api.Node) api.Problem {
-	return api.Problem{Kind: api.KindDataDrained, Job: b.Job, NodeID: n.ID,
-		Object: api.ProblemVolume, Name: b.Volume, Severity: api.SeverityError,
+	return rated(api.Problem{Kind: api.KindDataDrained, Job: b.Job, NodeID: n.ID,
+		Object: api.ProblemVolume, Name: b.Volume,
 		Summary: "A drain has stopped " + b.Instance(),
 		Reason:  fmt.Sprintf("Its data is in volume %s on %s, so it can't run on another node.", b.Volume, n.Name),
-		Hint:    fmt.Sprintf("To start it there again, run 'cube node %s %s'. To move it, run 'cube volume move -from %[2]s -to <node> %s'.", undoDrain(n), n.Name, b.Volume)}
+		Hint:    fmt.Sprintf("To start it there again, run 'cube node %s %s'. To move it, run 'cube volume move -from %[2]s -to <node> %s'.", undoDrain(n), n.Name, b.Volume)})
 }
 
 // UnreachableWriterProblem describes the lock of a node that is down or removed. node is what selects it.
 func UnreachableWriterProblem(l *api.WriteLock, node string) api.Problem {
-	return api.Problem{Kind: api.KindDataUnreachable, Job: l.Job, NodeID: l.NodeID,
-		Object: api.ProblemVolume, Name: l.Directory, Severity: api.SeverityError,
+	return rated(api.Problem{Kind: api.KindDataUnreachable, Job: l.Job, NodeID: l.NodeID,
+		Object: api.ProblemVolume, Name: l.Directory,
 		Summary: "Job " + l.Job + " waits until its old instance is known to have stopped",
 		Reason:  fmt.Sprintf("An instance on %s may still write to shared directory %s.", l.NodeName, l.Directory),
-		Hint:    LostMachineAdvice(node) + "."}
+		Hint:    LostMachineAdvice(node) + "."})
 }

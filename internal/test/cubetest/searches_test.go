@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"testing"
+	"time"
 
 	"cube/internal/test/memnet"
 	"cube/internal/test/tier"
@@ -38,6 +39,13 @@ func TestCarelessTogether(t *testing.T) {
 	history := countingExcuses(t)
 	tier.Search(t, 100, func(t *testing.T, seed uint64) {
 		withOperator(t, seed, history, variety{together: true}.apply, withPager)
+	})
+}
+
+// TestBadHour searches for outages that the chat doesn't hear of, and for messages that never end.
+func TestBadHour(t *testing.T) {
+	tier.Search(t, 100, func(t *testing.T, seed uint64) {
+		withBadHour(t, seed, func(h *badHour) { h.play(time.Hour) })
 	})
 }
 

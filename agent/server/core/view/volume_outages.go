@@ -76,7 +76,9 @@ func stoppedByDrain(s *fsm.Snapshot, n *api.Node, b *api.VolumeBinding) bool {
 	if j.Type != api.JobService || slices.Contains(n.MovingVolumes, b.Volume) {
 		return false
 	}
-	if s.Completed(j.Name, b.Task, j.Version, b.Slot) { // A migration has ended by itself.
+	t := j.Task(b.Task)
+	isMigration := t != nil && j.MustComplete(t) // If it still has to run, the tasks that wait for it say so.
+	if isMigration || s.Completed(j.Name, b.Task, j.Version, b.Slot) {
 		return false
 	}
 	for row := range s.NodeRows(n.ID) {

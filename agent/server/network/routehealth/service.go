@@ -8,6 +8,8 @@ import (
 	"cube/agent/server/core/dispatcher"
 	"cube/agent/server/core/peers"
 	"cube/agent/server/core/replica"
+	"cube/fsm"
+	"cube/internal/model"
 	"cube/internal/protocol/rpc"
 )
 
@@ -16,17 +18,21 @@ type Service struct {
 	replica    *replica.Replica
 	peers      *peers.Service
 	dispatcher *dispatcher.Service
+	samples    SampleReader
 	tracker    replica.LeaderLocal[*tracker]
 }
 
+// SampleReader asks the edges for their latest requests to a service. complete is false if one did not answer.
+type SampleReader func(context.Context, *fsm.Snapshot, string) (_ []model.RequestSample, complete bool)
+
 // New returns the service.
-func New(r *replica.Replica, peers *peers.Service, dispatcher *dispatcher.Service) *Service {
-	return &Service{replica: r, peers: peers, dispatcher: dispatcher}
+func New(r *replica.Replica, peers *peers.Service, dispatcher *dispatcher.Service, samples SampleReader) *Service {
+	return &Service{replica: r, peers: peers, dispatcher: dispatcher, samples: samples}
 }
 
 // Lead keeps the state in line with the reports.
 func (s *Service) Lead(l *replica.Leadership) {
-	t := &tracker{State: s.replica.LoopState("routes"), reports: map[string]report{}}
+	t := &tracker{State: s.replica.LoopState("routes"), samples: s.samples, reports: map[string]report{}}
 	s.tracker.Set(l, t)
 	l.Go(t.run)
 }

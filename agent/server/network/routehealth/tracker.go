@@ -29,9 +29,11 @@ const (
 // tracker combines the edges' reports during one leadership.
 type tracker struct {
 	loop.State
+	samples  SampleReader
 	received signal.Broadcast
-	started  time.Time            // only used by run
-	written  map[string]time.Time // by job; only used by run
+	started  time.Time                  // only used by run
+	written  map[string]time.Time       // by job; only used by run
+	refuted  map[rpc.RouteKey]time.Time // when earlier failures were found to be over; only used by run
 
 	mu      sync.Mutex
 	reports map[string]report // by node ID
@@ -59,14 +61,16 @@ func (t *tracker) add(r *rpc.RouteReport) {
 func (t *tracker) run(ctx context.Context) error {
 	t.started = t.Now()
 	t.written = map[string]time.Time{}
-	return loop.Run(ctx, t.Now, t.pass)
+	t.refuted = map[rpc.RouteKey]time.Time{}
+	return loop.Run(ctx, t.Now, func(now time.Time) (loop.Wakeup, error) { return t.pass(ctx, now) })
 }
 
-func (t *tracker) pass(now time.Time) (loop.Wakeup, error) {
+func (t *tracker) pass(ctx context.Context, now time.Time) (loop.Wakeup, error) {
 	wake := loop.Wakeup{Changes: [4]<-chan struct{}{t.received.Wait(), t.Watch(fsm.TableNodes),
 		t.Watch(fsm.TableRoutes)}, Pause: time.Second}
 	s := t.Machine.Snapshot()
 	seen, edges := t.sightings(s, now), len(s.TrustedEdges())
+	t.dropRefuted(ctx, s, seen, now)
 	// A missing report only means that a route has recovered if there are edges, and they have had time to report.
 	informed := edges > 0 && now.Sub(t.started) >= reportLifetime
 	maps.DeleteFunc(t.written, func(_ string, at time.Time) bool { return now.Sub(at) >= refreshInterval })
@@ -151,6 +155,50 @@ func (t *tracker) sightings(s *fsm.Snapshot, now time.Time) map[rpc.RouteKey][]s
 	return seen
 }
 
+// dropRefuted drops the word of an edge that has had no visitor since the program failed, if the program has only
+// answered well at the other edges since then.
+func (t *tracker) dropRefuted(ctx context.Context, s *fsm.Snapshot, seen map[rpc.RouteKey][]sighting, now time.Time) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second) // for all routes, so that an edge that hangs delays little
+	defer cancel()
+	for key, all := range seen {
+		isFresh := func(x sighting) bool { return x.Age < reportLifetime || isOfEdge(x.Cause) }
+		if slices.ContainsFunc(all, isFresh) {
+			continue
+		}
+		last := slices.MaxFunc(all, func(a, b sighting) int { return a.failedAt.Compare(b.failedAt) }).failedAt
+		if t.refuted[key].Before(last) && t.onlyServedSince(ctx, s, key.Service, now.Sub(last)) {
+			t.refuted[key] = now
+		}
+	}
+	maps.DeleteFunc(t.refuted, func(key rpc.RouteKey, _ time.Time) bool { return seen[key] == nil })
+	for key, at := range t.refuted {
+		seen[key] = slices.DeleteFunc(seen[key], func(x sighting) bool { return x.failedAt.Before(at) })
+	}
+}
+
+// onlyServedSince reports whether the edges have served a page that had failed, within the given time, and nothing has
+// failed lately.
+func (t *tracker) onlyServedSince(ctx context.Context, s *fsm.Snapshot, service string, ago time.Duration) bool {
+	samples, _ := t.samples(ctx, s, service)
+	failed := map[uint32]bool{} // Empty if the requests had reached no instance.
+	for _, x := range samples {
+		if x.Failed && x.Age < reportLifetime/2 {
+			return false
+		}
+		if x.Failed {
+			failed[x.Page] = true
+		}
+	}
+	return slices.ContainsFunc(samples, func(x model.RequestSample) bool {
+		return !x.Failed && x.Age < ago && (failed[x.Page] || len(failed) == 0)
+	})
+}
+
+// isOfEdge reports whether a failure says nothing about the other edges. One of the instances looks the same from all.
+func isOfEdge(cause api.RequestOutcome) bool {
+	return cause == api.OutcomeUnreachable || cause == api.OutcomeEdgeRefused
+}
+
 func failuresOf(s *fsm.Snapshot, j *api.Job, seen map[rpc.RouteKey][]sighting, edges int) (found []api.RouteFailure) {
 	add := func(task, name string, key rpc.RouteKey) {
 		all := slices.DeleteFunc(slices.Clone(seen[key]), func(x sighting) bool {
@@ -182,20 +230,21 @@ func deployedSince(s *fsm.Snapshot, j *api.Job, x sighting) bool {
 	return d.ModifiedAt.After(x.failedAt) && x.Age >= reportLifetime
 }
 
-// hasInstanceAgain reports whether a route lacked an instance, and its task has got one since the last failure. A
-// failure that is already announced takes longer to end, because the instance may keep crashing.
+// hasInstanceAgain reports whether the route's task, or one that it depends on, has got a healthy instance since the
+// last failure. A failure that is already announced takes longer to end, because the instance may keep crashing.
 func hasInstanceAgain(s *fsm.Snapshot, job, task, route string, x sighting) bool {
 	announced := slices.ContainsFunc(s.RouteFailures(job), func(f api.RouteFailure) bool { return f.Route == route })
-	if x.Cause != api.OutcomeNoInstance {
+	if (announced || x.Cause != api.OutcomeNoInstance) && x.Age < reportLifetime {
 		return false
 	}
-	if announced && x.Age < reportLifetime {
-		return false
+	tasks := []string{task}
+	if x.Cause != api.OutcomeNoInstance {
+		tasks = s.Job(job).WithDependencies(task)
 	}
 	for row := range s.JobRows(job) {
 		state, listed := row.EndpointState()
 		healthy := listed && state == model.EndpointHealthy
-		if row.Task != task || !healthy {
+		if !slices.Contains(tasks, row.Task) || !healthy {
 			continue
 		}
 		if a, _ := s.Allocation(row.ID); a.ModifiedAt.After(x.failedAt) {
@@ -208,9 +257,7 @@ func hasInstanceAgain(s *fsm.Snapshot, job, task, route string, x sighting) bool
 func combine(route string, all []sighting, edges int) api.RouteFailure {
 	slices.SortFunc(all, func(a, b sighting) int { return cmp.Or(b.Percent-a.Percent, cmp.Compare(a.edge, b.edge)) })
 	worst := all[0]
-	// A failure of the instances looks the same from every edge. A failure of one edge says nothing about the others.
-	local := worst.Cause == api.OutcomeUnreachable || worst.Cause == api.OutcomeEdgeRefused
-	affectsAllEdges := !local || len(all) >= edges
+	affectsAllEdges := !isOfEdge(worst.Cause) || len(all) >= edges
 	return api.RouteFailure{Route: route, Cause: worst.Cause, Percent: worst.Percent, Edge: worst.edge,
 		Down: all[len(all)-1].Percent == 100 && affectsAllEdges}
 }

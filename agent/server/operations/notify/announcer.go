@@ -1,86 +1,41 @@
 package notify
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"time"
 
 	"cube/api"
+	"cube/api/problemkind"
 	"cube/api/wording"
 	"cube/fsm"
 	"cube/internal/model"
 )
 
+// Messages follow three rules. The list is grouped by cause. A problem waits for as long as its kind says. And news is
+// always sent, whereas a repetition is held back.
 const (
 	// reconnectTime is how long the nodes take to find a new leader. Until then, they are blamed for nothing.
 	reconnectTime = 10 * time.Second
-	// maxSiteDelay limits the announceDelay of any problem that keeps a site down.
-	maxSiteDelay = 5 * time.Minute
-	// For aftermath after a message about a problem, its new consequences are expected and get no message.
-	aftermath = 5 * time.Minute
-	// recoveryTime is how long a consequence may outlast its cause before it is announced as a problem of its own.
-	recoveryTime = 2 * time.Minute
-	// causeDelay is how long a job's problem must stay worse before it is sent again. By then, Cube has noticed a
-	// machine whose failure is the real cause.
-	causeDelay = 30 * time.Second
-	// causeWindow is how long a new problem counts as the cause of an older one that gets worse.
-	causeWindow = 2 * time.Minute
-
-	// A problem that has come back flapLimit times, each within flapMemory, only ends once it stays away for calmTime.
-	flapLimit  = 2
-	flapMemory = time.Hour
-	calmTime   = 30 * time.Minute
-
+	// A problem that has come back flapLimit times, each within an hour, only ends once it has stayed away: see calm.
+	flapLimit = 2
 	// maxSingles is the most problems at once that get a message each. More share a summary.
 	maxSingles = 3
-	// After burst messages from one namespace, its problems are collected and sent every stormInterval.
-	burst         = 5
-	stormInterval = time.Minute
+	// After burst messages from one source, its problems are collected: see news.source.
+	burst = 5
 	// maxBacklog is how many messages may wait for a webhook. Further problems are announced when the webhook works
 	// again, if they are still open.
 	maxBacklog = 20
 )
 
-// announceDelay returns how long a problem must last before it is announced. A kind only needs an entry here if it
-// comes and goes in a healthy cluster, or if it is a warning that can't wait.
-func announceDelay(p *api.Problem) time.Duration {
-	if p.Severity == api.SeverityError {
-		switch p.Kind {
-		case api.KindNotPlaced, api.KindUnhealthy, api.KindCertificate, api.KindTunnel, api.KindNoEdge,
-			api.KindWaiting, api.KindRestarted, api.KindSlowStart:
-			return 30 * time.Second // These appear briefly while an update waits for capacity, or an agent restarts.
-		case api.KindNodeDisconnected:
-			return time.Minute
-		case "fsync", "memory", "clock", "server-network":
-			return 90 * time.Second // Wait for the next round of checks to confirm it.
-		}
-		return 0
-	}
-	switch p.Kind {
-	case api.KindBackupFailed, api.KindBackupGap, api.KindStartedEmpty, api.KindDiskLow:
-		return 0
-	case api.KindSpareCopy:
-		return 10 * time.Second // A restore briefly leaves a spare copy.
-	case api.KindServerDown:
-		return 45 * time.Second // Its node is marked as down before that, and then they are one problem.
-	case api.KindRestarted, api.KindSlowStart, api.KindWaiting, api.KindRefused, api.KindRunMissed,
-		api.KindHeartbeat, api.KindMixedImages:
-		return 15 * time.Minute
-	case api.KindCrowded:
-		return time.Hour // A round of reboots moves instances several times.
-	}
-	return time.Minute
-}
-
 // isDue reports whether a problem or one of its consequences has lasted long enough to be announced.
 func isDue(p *api.Problem, now time.Time) bool {
-	hasLasted := func(p api.Problem) bool { return !p.Planned && now.Sub(p.Since) >= announceDelay(&p) }
+	hasLasted := func(p api.Problem) bool { return !p.Planned && now.Sub(p.Since) >= problemkind.Wait(&p) }
 	age := now.Sub(p.Since)
 	switch {
 	case p.Planned, p.Kind == api.KindNodeDisconnected && age < reconnectTime:
 		return false
-	case len(p.Sites) > 0 && age >= maxSiteDelay:
+	case len(p.Sites) > 0 && age >= problemkind.Brief:
 		return true
 	}
 	return hasLasted(*p) || slices.ContainsFunc(p.Consequences, hasLasted)
@@ -91,13 +46,9 @@ func isDue(p *api.Problem, now time.Time) bool {
 type announcer struct {
 	webhook     Webhook
 	causes      map[string]explanation // by the ID of a consequence
-	absences    map[string]time.Time   // by ID: since when a flapping problem has been away
-	worsened    map[string]period      // by ID: when a job's problem has been worse than its last message says
-	burstFullAt map[string]time.Time   // by source: when it may send a full burst again
+	absences    map[string]time.Time   // by the ID of a problem or a site that was told: since when it has been away
+	burstFullAt map[source]time.Time   // when it may send a full burst again
 }
-
-// period includes both of its ends.
-type period struct{ first, last time.Time }
 
 // explanation is the cause that a problem last had.
 type explanation struct {
@@ -108,7 +59,7 @@ type explanation struct {
 
 func newAnnouncer(w Webhook) *announcer {
 	return &announcer{webhook: w, causes: map[string]explanation{}, absences: map[string]time.Time{},
-		worsened: map[string]period{}, burstFullAt: map[string]time.Time{}}
+		burstFullAt: map[source]time.Time{}}
 }
 
 // permissions returns those of the webhook's readers.
@@ -134,269 +85,121 @@ func (w Webhook) concerns(p api.Problem) bool {
 type news struct {
 	problem api.Problem
 	record  model.ProblemRecord
+	end     time.Time // if the record has ended
 }
 
 // next returns the change that brings the webhook up to date, or nil. The caller must commit it.
 func (a *announcer) next(s *fsm.Snapshot, list []api.Problem, lasts func(id string) bool,
 	now time.Time) *fsm.RecordProblems {
+	c := &comparison{announcer: a, Snapshot: s, now: now, change: &fsm.RecordProblems{Receiver: a.webhook.Name},
+		sites: newSiteStates(s, list), away: map[string]time.Time{}}
 	list, recovering := a.withoutRecovering(list, now)
 	if len(backlog(s, a.webhook.Name)) >= maxBacklog {
 		return nil
 	}
-	change := &fsm.RecordProblems{Receiver: a.webhook.Name}
-	opened := a.opened(s, change, list, now)
-	ended := a.ended(s, change, func(id string) bool { return lasts(id) || recovering[id] }, now)
-	a.send(change, opened, now)
-	a.send(change, ended, now)
-	if len(change.Put)+len(change.Delete) == 0 {
+	var opened, ended []news
+	listed := map[string]bool{}
+	for _, p := range list {
+		listed[p.ID] = true
+		opened = append(opened, c.compare(p)...)
+	}
+	for _, r := range s.ProblemRecords() {
+		if r.Receiver == a.webhook.Name && !listed[r.ID] {
+			ended = append(ended, c.miss(*r, lasts(r.ID) || recovering[r.ID])...)
+		}
+	}
+	a.absences = c.away
+	a.send(c.change, opened, now)
+	a.send(c.change, ended, now)
+	if len(c.change.Put)+len(c.change.Delete) == 0 {
 		return nil
 	}
-	return change
-}
-
-// opened returns the problems that are new or have become worse. It also updates change: it records the facts that need
-// no message.
-func (a *announcer) opened(s *fsm.Snapshot, change *fsm.RecordProblems, list []api.Problem,
-	now time.Time) (opened []news) {
-	isOpenError := func(id string) bool {
-		r := s.ProblemRecord(a.webhook.Name, id)
-		return r != nil && !r.Ended && r.Severity == api.SeverityError
-	}
-	// A short pause doesn't begin the delay again, or a site that keeps going down would never be reported.
-	maps.DeleteFunc(a.worsened, func(_ string, w period) bool { return now.Sub(w.last) > causeDelay })
-	for _, p := range list {
-		if !a.webhook.concerns(p) || !isDue(&p, now) {
-			continue
-		}
-		old := s.ProblemRecord(a.webhook.Name, p.ID)
-		r, isNews := recordAfter(old, &p, isOpenError, now)
-		if !isNews {
-			if len(r.Told) != len(old.Told) && len(change.Put) < maxListed {
-				change.Put = append(change.Put, r)
-			}
-			continue
-		}
-		if p.Object == api.ProblemJob && old != nil && !old.Ended {
-			since := cmp.Or(a.worsened[p.ID].first, now)
-			a.worsened[p.ID] = period{since, now}
-			if lasted := now.Sub(since); lasted < causeDelay || (lasted < aftermath && a.hasNewCause(&p, since, list)) {
-				continue
-			}
-		}
-		opened = append(opened, news{p, r})
-	}
-	return opened
-}
-
-// hasNewCause reports whether a job's problem became worse along with a newer problem, which has a message of its own.
-// Sending the old one again would point at the wrong cause. A machine counts even if Cube knows of no link to the job,
-// because most apps don't declare what they depend on. As that is a guess, it only holds a message back for a while.
-// If Cube knows the link, the sites are listed under the cause, and the old problem is no worse.
-func (a *announcer) hasNewCause(p *api.Problem, worsened time.Time, list []api.Problem) bool {
-	return slices.ContainsFunc(list, func(other api.Problem) bool {
-		isNew := other.Since.After(p.Since) && worsened.Sub(other.Since) <= causeWindow
-		if !isNew || other.Planned || !a.webhook.concerns(other) {
-			return false
-		}
-		switch other.Kind {
-		case api.KindNodeDisconnected: // It is about to be down, or to come back.
-			return true
-		case api.KindNodeDown, api.KindNodeUnhealthy, api.KindDiskFull:
-			return other.Severity == api.SeverityError
-		}
-		return other.Job == p.Job && other.Severity == api.SeverityError
-	})
+	return c.change
 }
 
 // withoutRecovering leaves out the problems that have just lost their cause, and returns the IDs of those causes.
 func (a *announcer) withoutRecovering(list []api.Problem, now time.Time) (rest []api.Problem, causes map[string]bool) {
-	maps.DeleteFunc(a.causes, func(_ string, e explanation) bool { return now.Sub(e.at) >= recoveryTime })
+	maps.DeleteFunc(a.causes, func(_ string, e explanation) bool { return now.Sub(e.at) >= problemkind.Short })
 	causes = map[string]bool{}
 	for _, p := range list {
-		fails := p.Kind == api.KindCrashing || p.Kind == api.KindOutOfMemory || p.Kind == api.KindCannotStart
 		e, hadCause := a.causes[p.ID]
-		newFailure := fails && e.kind != p.Kind
+		newFailure := p.Cause != "" && e.kind != p.Kind && p.Kind != api.KindUnhealthy
 		if hadCause && !newFailure {
 			causes[e.cause] = true
-			for _, c := range p.Consequences { // An edge may only now have seen enough failed requests.
-				a.causes[c.ID] = explanation{e.cause, c.Kind, e.at}
-			}
-			continue
+		} else {
+			rest = append(rest, p)
+			e = explanation{cause: p.ID, at: now}
 		}
-		rest = append(rest, p)
-		if !p.Planned && !isDue(&p, now) { // Don't hide consequences behind a cause that isn't announced yet.
+		if e.cause == p.ID && !p.Planned && !isDue(&p, now) { // Don't hide consequences behind a cause that isn't told.
 			continue
 		}
 		for _, c := range p.Consequences {
-			a.causes[c.ID] = explanation{p.ID, c.Kind, now}
+			a.causes[c.ID] = explanation{e.cause, c.Kind, e.at}
 		}
 	}
 	return rest, causes
 }
 
-// factsOf returns the facts about an open problem that need a message if they are new. Consequences only need one
-// once the aftermath is over. For a job's problem, only one kind counts: a site that suffered is now down altogether.
-func factsOf(p *api.Problem) (urgent, consequences []string) {
-	const maxConsequences = 100 // limits the size of a record
-	if p.Severity == api.SeverityError {
-		urgent = append(slices.Clone(p.Sites), "severity error")
-		if p.Object != api.ProblemJob { // For a job, a change from out of memory to crashing, say, is no worse.
-			urgent = append(urgent, "kind "+p.Kind)
-		}
-	}
-	if p.Object == api.ProblemJob && p.Kind == api.KindUnhealthy {
-		urgent = append(urgent, "kind "+p.Kind) // Unlike a crash, a hang lasts until somebody acts.
-	}
-	if p.Object == api.ProblemJob {
-		for _, site := range p.Sites[:min(p.SitesDown, len(p.Sites))] {
-			consequences = append(consequences, "down "+site)
-		}
-		return urgent, consequences
-	}
-	for _, c := range p.Consequences {
-		if c.Severity == api.SeverityError && len(consequences) < maxConsequences {
-			consequences = append(consequences, c.ID)
-		}
-	}
-	return urgent, consequences
+// source has a rate limit. Each namespace and severity has its own, and so have sites. So a namespace can't delay the
+// messages about other namespaces or machines, and nothing else can delay one about a site.
+type source struct {
+	name     string
+	interval time.Duration // between its messages, once it has used up its burst
 }
 
-func setOf(lists ...[]string) []string {
-	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(lists...))))
-}
-
-// recordAfter returns an open problem's next record, and whether it is new or has become worse. old may be nil.
-// isOpenError reports whether a problem has been announced as an error of its own.
-func recordAfter(old *model.ProblemRecord, p *api.Problem, isOpenError func(id string) bool,
-	now time.Time) (r model.ProblemRecord, isNews bool) {
-	urgent, consequences := factsOf(p)
-	r = model.RecordOf(p)
-	r.Summary = p.Summary
-	r.Severity = p.Severity
-	r.Told = setOf(urgent, consequences)
-	r.ToldAt = now.UTC()
-	if old == nil {
-		return r, true
-	}
-	if old.Ended {
-		r.Returns = old.Returns + 1
-		return r, true
-	}
-	isNew := func(fact string) bool { return !slices.Contains(old.Told, fact) }
-	isUnheard := func(id string) bool { return isNew(id) && !isOpenError(id) }
-	isLate := now.Sub(old.ToldAt) >= aftermath
-	told := setOf(r.Told, old.Told)
-	if p.Kind == api.KindNodeDown && now.Sub(old.ToldAt) >= calmTime {
-		// A node can be down for weeks. Forget the facts that no longer hold, so that they are announced if they
-		// return.
-		told = r.Told
-	}
-	hasLateConsequence := isLate && slices.ContainsFunc(consequences, isUnheard)
-	isNews = slices.ContainsFunc(urgent, isNew) || hasLateConsequence
-	if !isNews {
-		r = *old
-	}
-	r.Told = told
-	r.Since = old.Since
-	r.Returns = old.Returns
-	return r, isNews
-}
-
-// ended returns the announced problems that are over. It also updates change: it deletes expired records, and counts
-// each return of a flapping problem.
-func (a *announcer) ended(s *fsm.Snapshot, change *fsm.RecordProblems, lasts func(id string) bool,
-	now time.Time) (ended []news) {
-	for _, old := range s.ProblemRecords() {
-		if old.Receiver != a.webhook.Name {
-			continue
-		}
-		r := *old
-		away, wasAway := a.absences[r.ID]
-		switch {
-		case r.Ended:
-			if now.Sub(r.ToldAt) >= flapMemory {
-				change.Delete = append(change.Delete, r.ID)
-			}
-		case lasts(r.ID):
-			if wasAway {
-				delete(a.absences, r.ID)
-				r.Returns++
-				change.Put = append(change.Put, r)
-			}
-		case r.Returns >= flapLimit && !wasAway:
-			a.absences[r.ID] = now
-		case r.Returns < flapLimit || now.Sub(away) >= calmTime:
-			r.Ended = true
-			r.Told = nil
-			r.ToldAt = now.UTC()
-			p := api.Problem{Kind: r.Kind, Object: r.Object, Name: r.Name, Summary: r.Summary, Since: r.Since}
-			isOfNode := r.Object == api.ProblemNode && r.NodeID != ""
-			if isOfNode && s.Node(r.NodeID) == nil {
-				p.Reason = wording.NodeRemoved
-			}
-			ended = append(ended, news{p, r})
-		}
-	}
-	return ended
-}
-
-// source returns the key of the rate limit that the message counts toward. Each namespace and severity has its own
-// limit. So a namespace can't delay the messages about other namespaces or machines, and a warning can't delay an
-// error.
-func (n *news) source() string {
+func (n *news) source() source {
+	name := string(n.record.Severity) + "/" + string(api.RootNamespace(n.record.Namespace))
 	if n.record.Ended {
-		return stateResolved
+		name = stateResolved
 	}
-	return string(n.record.Severity) + "/" + string(api.RootNamespace(n.record.Namespace))
+	if len(n.problem.Sites) > 0 {
+		return source{name, problemkind.Brief}
+	}
+	return source{name, problemkind.Short}
 }
 
 // send adds messages about problems that have all opened, or all ended. It skips the problems whose source has
 // used up its burst. A later call to next finds them again.
 func (a *announcer) send(change *fsm.RecordProblems, all []news, now time.Time) {
-	maps.DeleteFunc(a.burstFullAt, func(_ string, at time.Time) bool { return !at.After(now) })
-	burstUsedUp := func(n news) bool { return a.burstFullAt[n.source()].Sub(now) > (burst-1)*stormInterval }
-	all = slices.DeleteFunc(all, burstUsedUp)
+	maps.DeleteFunc(a.burstFullAt, func(_ source, at time.Time) bool { return !at.After(now) })
+	all = slices.DeleteFunc(all, func(n news) bool {
+		return a.burstFullAt[n.source()].Sub(now) > (burst-1)*n.source().interval
+	})
 	all = all[:min(len(all), maxListed)]
 	var problems []api.Problem
 	var records []model.ProblemRecord
-	counts := map[string]int{} // by source
+	inStorm := false
 	for _, n := range all {
 		problems = append(problems, n.problem)
 		records = append(records, n.record)
-		counts[n.source()]++
-	}
-	inStorm := false
-	for source, n := range counts {
-		// Each problem adds stormInterval to the time until its source has a full burst again.
-		debt := max(0, a.burstFullAt[source].Sub(now)) + time.Duration(n)*stormInterval
-		inStorm = inStorm || debt > burst*stormInterval
-		a.burstFullAt[source] = now.Add(min(debt, burst*stormInterval))
+		// Each problem adds an interval to the time until its source has a full burst again.
+		from := n.source()
+		debt := max(0, a.burstFullAt[from].Sub(now)) + from.interval
+		inStorm = inStorm || debt > burst*from.interval
+		a.burstFullAt[from] = now.Add(min(debt, burst*from.interval))
 	}
 	change.Put = append(change.Put, records...)
 	switch {
 	case len(all) <= maxSingles && !inStorm:
-		for i, n := range all {
-			change.Messages = append(change.Messages, problemMessage(a.text(&n, now), records[i:i+1]))
+		for _, n := range all {
+			change.Messages = append(change.Messages, problemMessage(n.text(), n.record))
 		}
 	case records[0].Ended:
-		change.Messages = append(change.Messages, problemMessage(wording.ProblemsEnded(problems), records))
+		change.Messages = append(change.Messages, problemMessage(wording.ProblemsEnded(problems), records...))
 	default:
-		change.Messages = append(change.Messages, problemMessage(wording.ProblemsOpened(problems), records))
-	}
-	for _, r := range records {
-		delete(a.absences, r.ID)
+		change.Messages = append(change.Messages, problemMessage(wording.ProblemsOpened(problems), records...))
 	}
 }
 
-func (a *announcer) text(n *news, now time.Time) string {
+func (n *news) text() string {
 	flaps := n.record.Returns >= flapLimit
 	switch {
 	case n.record.Ended && flaps:
-		return wording.ProblemEnded(&n.problem, a.absences[n.record.ID], n.record.Returns)
+		return wording.ProblemEnded(&n.problem, n.end, n.record.Returns)
 	case n.record.Ended:
-		return wording.ProblemEnded(&n.problem, now, 0)
+		return wording.ProblemEnded(&n.problem, n.end, 0)
 	case flaps:
-		return wording.ProblemOpened(&n.problem) + "\n" + wording.Flapping(calmTime)
+		return wording.ProblemOpened(&n.problem) + "\n" + wording.Flapping(calm(&n.record))
 	}
 	return wording.ProblemOpened(&n.problem)
 }

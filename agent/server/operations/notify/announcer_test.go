@@ -28,6 +28,8 @@ func TestProblemIsOnlySentAgainIfItGotWorse(t *testing.T) {
 	longDown := machine(api.KindNodeDown, start.Add(time.Minute))
 	oomWithSiteDown := oomWithSite
 	oomWithSiteDown.SitesDown = 1
+	timeout := old(api.KindCrashing, api.SeverityError)
+	timeout.Cause = "timeout"
 	backup := func(kind string) api.Problem {
 		return api.Problem{ID: "backup", Kind: kind, Object: api.ProblemVolume, Since: start,
 			Severity: api.SeverityError}
@@ -40,8 +42,8 @@ func TestProblemIsOnlySentAgainIfItGotWorse(t *testing.T) {
 		"a warning becomes an error": {list{old(api.KindRestarted, api.SeverityWarning)}, list{oom}, []string{"old"}},
 		"a site suffers":             {list{oom}, list{oomWithSite}, []string{"old"}},
 		"a site recovers":            {list{oomWithSite}, list{oom}, nil},
-		"another kind of error":      {list{oom}, list{old(api.KindCrashing, api.SeverityError)}, nil},
-		"a program hangs":            {list{oom}, list{old(api.KindUnhealthy, api.SeverityWarning)}, []string{"old"}},
+		"the next step of a restart": {list{oom}, list{old(api.KindNotPlaced, api.SeverityError)}, nil},
+		"another cause":              {list{oom}, list{timeout}, []string{"old"}},
 		"a failing site goes down":   {list{oomWithSite}, list{oomWithSiteDown}, []string{"old"}},
 		"a backup has another fault": {list{backup(api.KindBackupBehind)}, list{backup(api.KindBackupFailed)},
 			[]string{"backup"}},
@@ -51,10 +53,8 @@ func TestProblemIsOnlySentAgainIfItGotWorse(t *testing.T) {
 			[]string{"machine"}},
 		"a machine dies, and is noticed later": {list{oom},
 			list{oomWithSite, machine(api.KindNodeDown, change.Add(10*time.Second))},
-			[]string{"machine", "old, later"}},
-		"another task of the job fails": {list{oom}, list{oomWithSite, newError("shop")},
-			[]string{"new", "old, later"}},
-		"another job fails":            {list{oom}, list{oomWithSite, newError("blog")}, []string{"new", "old"}},
+			[]string{"old", "machine"}},
+		"another job fails":            {list{oom}, list{oomWithSite, newError("blog")}, []string{"old", "new"}},
 		"a machine has long been down": {list{oom, longDown}, list{oomWithSite, longDown}, []string{"old"}},
 		"a new consequence": {list{longDown}, list{machine(api.KindNodeDown, longDown.Since, newError("shop"))},
 			[]string{"machine"}},
@@ -74,10 +74,7 @@ func TestProblemIsOnlySentAgainIfItGotWorse(t *testing.T) {
 						continue
 					}
 					for _, r := range c.Put {
-						switch {
-						case r.ToldAt.Equal(now) && now.Sub(change) >= aftermath:
-							sent = append(sent, r.ID+", later")
-						case r.ToldAt.Equal(now):
+						if r.ToldAt.Equal(now) {
 							sent = append(sent, r.ID)
 						}
 					}

@@ -75,7 +75,7 @@ func (m message) forChats() message {
 }
 
 // problemMessage prepares a message about problems that have all opened, or all ended.
-func problemMessage(text string, records []model.ProblemRecord) (out model.ProblemMessage) {
+func problemMessage(text string, records ...model.ProblemRecord) (out model.ProblemMessage) {
 	m := message{Text: brief.Text(text, maxText), State: stateOpen, Count: len(records)}
 	if records[0].Ended {
 		m.State = stateResolved

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/problemkind"
 	"cube/api/wording"
 	"cube/fsm"
 	"cube/internal/model"
@@ -20,14 +21,12 @@ const detectionLag = time.Minute
 // nodes are edges, and depends_on. It guesses nothing from timing, other than that a cause comes first.
 type causes struct {
 	*fsm.Snapshot
-	machines  map[string]*api.Problem    // by node ID: why the node is out of service
-	volumes   map[[2]string]*api.Problem // by node ID and name: why no instance can use the volume
-	tasks     map[[2]string]*api.Problem // by job and task
-	fullDisks map[string]*api.Problem    // by the name of the machine
-	drains    map[string]*api.Problem    // by node ID: those that are stuck
-	noLeader  *api.Problem
-	lastEdge  *api.Problem // set if all edge nodes are down
-	states    map[string]map[string]*taskState
+	machines map[string]*api.Problem    // by node ID: why the node is out of service
+	volumes  map[[2]string]*api.Problem // by node ID and name: why no instance can use the volume
+	tasks    map[[2]string]*api.Problem // by job and task
+	others   map[[2]string]*api.Problem // by kind and name
+	lastEdge *api.Problem               // set if all edge nodes are down
+	states   map[string]map[string]*taskState
 }
 
 // taskState sums up a task's instances.
@@ -76,26 +75,23 @@ func groupByCause(reader *api.Permissions, s *fsm.Snapshot, all []api.Problem) (
 func newCauses(s *fsm.Snapshot, all []api.Problem) *causes {
 	c := &causes{Snapshot: s, machines: map[string]*api.Problem{}, volumes: map[[2]string]*api.Problem{},
 		tasks: map[[2]string]*api.Problem{}, states: map[string]map[string]*taskState{},
-		fullDisks: map[string]*api.Problem{}, drains: map[string]*api.Problem{}}
+		others: map[[2]string]*api.Problem{}}
 	for i := range all {
-		switch p := &all[i]; p.Kind {
-		case api.KindNodeDown, api.KindNodeDisconnected, api.KindNodeUnhealthy, api.KindReboot:
+		p := &all[i]
+		switch problemkind.Of(p.Kind).Blocks {
+		case problemkind.BlocksMachine:
 			c.machines[p.NodeID] = p
-		case api.KindNoLeader:
-			c.noLeader = p
-		case api.KindDrainStuck:
-			c.drains[p.NodeID] = p
-		case api.KindDiskFull:
-			c.fullDisks[p.Name] = p
-		case api.KindDataUnreachable, api.KindDataDrained, api.KindVolumeEmptied:
+		case problemkind.BlocksVolume:
 			c.volumes[[2]string{p.NodeID, p.Name}] = p
-		case "backup-" + string(api.BackupRolledBack):
+		case problemkind.BlocksTask:
+			c.tasks[[2]string{p.Name, p.Task}] = p
+		default:
+			c.others[[2]string{p.Kind, p.Name}] = p
+		}
+		if p.Kind == "backup-"+string(api.BackupRolledBack) {
 			if v, _ := s.BackedUpVolumeAt(p.NodeID, p.Name); v.Rollback == fsm.RollbackConfirmed {
 				c.volumes[[2]string{p.NodeID, p.Name}] = p
 			}
-		case api.KindCrashing, api.KindRestarted, api.KindOutOfMemory, api.KindCannotStart, api.KindUnhealthy,
-			api.KindSlowStart, api.KindUnreachable, api.KindNotPlaced, api.KindWaiting:
-			c.tasks[[2]string{p.Name, p.Task}] = p
 		}
 	}
 	for _, n := range s.Edges() {
@@ -144,34 +140,41 @@ func predates(began time.Time, cause *api.Problem) bool {
 
 // causeOf returns nil if Cube knows no other problem that explains p.
 func (c *causes) causeOf(p *api.Problem) *api.Problem {
-	machine := c.machines[p.NodeID]
-	switch p.Kind {
-	case api.KindServerDown, api.KindStaleRecord, api.KindDrainStuck, api.KindDataUnreachable:
+	for _, relation := range problemkind.Of(p.Kind).Causes {
+		if cause := c.follow(relation, p); cause != nil {
+			return cause
+		}
+	}
+	return nil
+}
+
+func (c *causes) follow(relation problemkind.Cause, p *api.Problem) *api.Problem {
+	switch machine := c.machines[p.NodeID]; relation {
+	case problemkind.OwnMachine:
 		return machine
-	case api.KindTunnel, api.KindEdgeProbe, api.KindBackupFailed, api.KindBackupOverdue, api.KindBackupBehind:
+	case problemkind.AbsentMachine:
 		if machine != nil && !c.isStillUp(machine) {
 			return machine
 		}
-	case api.KindNoEdge:
-		return cmp.Or(c.lastEdge, machine)
-	case api.KindNotPlaced, api.KindWaiting, api.KindUnreachable, api.KindSlowStart:
-		state := c.state(p.Name, p.Task)
-		return cmp.Or(state.machine, state.volume, machine, c.dependencyOf(p.Name, p.Task), c.drainOf(p))
-	case api.KindCannotStart:
+	case problemkind.InstanceMachine:
+		return c.state(p.Name, p.Task).machine
+	case problemkind.InstanceVolume:
 		return c.state(p.Name, p.Task).volume
-	case api.KindCrashing, api.KindRestarted, api.KindUnhealthy:
+	case problemkind.Dependency:
 		return c.dependencyOf(p.Name, p.Task)
-	case api.KindRefused: // If the task fails, that problem already includes the refusal.
-		return cmp.Or(c.failureOf(p.Name, p.Task), c.dependencyOf(p.Name, p.Task))
-	case api.KindUpdateFailed: // If one of the job's tasks fails, that problem explains the failed update.
-		return c.failureOf(p.Name, "")
-	case api.KindRouteFailing:
-		return cmp.Or(c.lastEdge, c.siteOutageOf(p.Name, p.Task, p.Since), c.dependencyOf(p.Name, p.Task))
-	case api.KindDataDir:
-		return c.fullDisks[p.Name]
-	case api.KindRunMissed:
-		return c.noLeader
-	case api.KindRunsSkipped:
+	case problemkind.TaskOutage:
+		return c.siteOutageOf(p.Name, p.Task, p.Since)
+	case problemkind.TaskError:
+		return c.failureOf(p.Name, p.Task)
+	case problemkind.StuckDrain:
+		return c.drainOf(p)
+	case problemkind.LastEdge:
+		return c.lastEdge
+	case problemkind.FullDisk:
+		return c.others[[2]string{api.KindDiskFull, p.Name}]
+	case problemkind.NoLeader:
+		return c.others[[2]string{api.KindNoLeader, ""}]
+	case problemkind.BlockingRun:
 		return c.blockerOf(p.Name)
 	}
 	return nil
@@ -179,14 +182,14 @@ func (c *causes) causeOf(p *api.Problem) *api.Problem {
 
 // drainOf returns the stuck drain of a node that a waiting task has to leave, or nil.
 func (c *causes) drainOf(p *api.Problem) *api.Problem {
-	if p.Kind != api.KindWaiting || len(c.drains) == 0 {
+	if p.Kind != api.KindWaiting {
 		return nil
 	}
 	for row := range c.JobRows(p.Name) {
 		if row.Task != p.Task || !row.Live() {
 			continue
 		}
-		if drain := c.drains[row.Node]; drain != nil {
+		if drain := c.others[[2]string{api.KindDrainStuck, c.NodeName(row.Node)}]; drain != nil {
 			return drain
 		}
 	}
@@ -378,30 +381,45 @@ func (c *causes) addSites(reader *api.Permissions, all []api.Problem) {
 
 // addSite lists a site under its cause, if it suffers. reported is the edges' report about its task, or nil.
 func (c *causes) addSite(lists map[*api.Problem]*wording.Sites, site api.RouteClaim, reported *api.Problem) {
-	listsOf := func(p *api.Problem) *wording.Sites {
-		root := c.rootOf(p)
-		lists[root] = cmp.Or(lists[root], &wording.Sites{})
-		return lists[root]
+	redirects := slices.ContainsFunc(c.Job(site.Job).Task(site.Task).Routes, func(r api.Route) bool {
+		return r.Pattern() == site.Name && r.Redirect != ""
+	})
+	cause, failure := c.lastEdge, api.RouteFailure{Cause: api.OutcomeNoEdge, Percent: 100, Down: true}
+	if cause == nil && redirects { // The edge answers by itself.
+		return
 	}
-	outage := c.lastEdge
-	if outage == nil && c.stopsInstances(c.outageOf(site.Job, site.Task)) {
-		outage = c.siteOutageOf(site.Job, site.Task, time.Time{})
+	if cause == nil && c.stopsInstances(c.outageOf(site.Job, site.Task)) {
+		cause = c.siteOutageOf(site.Job, site.Task, time.Time{})
+		failure.Cause = api.OutcomeNoInstance
 	}
 	failures := c.RouteFailures(site.Job)
 	i := slices.IndexFunc(failures, func(f api.RouteFailure) bool { return f.Route == site.Name })
-	if i >= 0 && reported != nil {
-		l := listsOf(reported)
-		if failures[i].Down {
-			l.Down = append(l.Down, site.Name)
-		} else {
-			l.Failing = append(l.Failing, site.Name)
+	switch {
+	case i >= 0 && reported != nil:
+		// Without an instance, the edges' share only lags behind. A task that crashes may serve in between.
+		if cause == nil || isCrash(cause) {
+			failure = failures[i]
 		}
-	} else if c.stopsInstances(outage) {
-		l := listsOf(outage)
+		cause = reported
+	case cause == nil:
+		cause, failure = c.dependencyOf(site.Job, site.Task), api.RouteFailure{}
+	}
+	if !c.stopsInstances(cause) {
+		return
+	}
+	root := c.rootOf(cause)
+	l := cmp.Or(lists[root], &wording.Sites{})
+	lists[root] = l
+	switch {
+	case failure.Down:
 		l.Down = append(l.Down, site.Name)
-	} else if p := c.dependencyOf(site.Job, site.Task); c.stopsInstances(p) {
-		l := listsOf(p)
+	case failure.Cause != "":
+		l.Failing = append(l.Failing, site.Name)
+	default:
 		l.Lacking = append(l.Lacking, site.Name)
+	}
+	if failure.Percent > l.Worst.Percent {
+		l.Worst = failure
 	}
 }
 

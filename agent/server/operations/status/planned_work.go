@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/problemkind"
 	"cube/fsm"
 )
 
@@ -23,24 +24,22 @@ const (
 // work takes too long.
 func isPlanned(s *fsm.Snapshot, p *api.Problem, now time.Time) bool {
 	age := now.Sub(cmp.Or(p.Since, now))
-	switch n := s.Node(p.NodeID); p.Kind {
-	case api.KindMaintenance, api.KindUpdateWaits:
+	moves := func() bool { return age < api.RebootTime && movesVolume(s, p.Job) }
+	switch n := s.Node(p.NodeID); problemkind.Of(p.Kind).Excuse {
+	case problemkind.ManualWork:
 		return age < manualWork
-	case api.KindServerDown:
+	case problemkind.ServerRestart:
 		return p.Planned && age < serverRestart
-	case api.KindStaleRecord:
+	case problemkind.Drain:
 		return n != nil && n.Drain != nil && age < api.RebootTime
-	case api.KindNodeDown, api.KindNodeDisconnected, api.KindReboot:
+	case problemkind.Absence:
 		return isPlannedAbsence(n, age, now)
-	case api.KindNodeUnhealthy: // Docker is being upgraded.
+	case problemkind.EngineUpgrade:
 		return isPlannedAbsence(n, age, now) && age < api.RebootTime
-	case api.KindNotPlaced, api.KindWaiting, api.KindBackupBehind:
-		return age < api.RebootTime && movesVolume(s, p.Job)
-	case api.KindRouteFailing:
-		if age < api.RebootTime && movesVolume(s, p.Job) {
-			return true
-		}
-		return age < startupTime && isBetweenVersions(s, p.Job, p.Since)
+	case problemkind.VolumeMove:
+		return moves()
+	case problemkind.MoveOrUpdate:
+		return moves() || (age < startupTime && isBetweenVersions(s, p.Job, p.Since))
 	}
 	return false
 }

@@ -149,7 +149,7 @@ func (s *Service) serverProblems(snapshot *fsm.Snapshot, c *api.ClusterStatus) (
 		if !server.Healthy && c.Leader != "" {
 			p := wording.ServerDownProblem(c, &server)
 			p.NodeID = nodeID
-			p.Planned = member.Status == api.MemberLeft
+			p.Planned = member.Status == api.MemberLeft || !server.Voter
 			found = append(found, p)
 		}
 	}

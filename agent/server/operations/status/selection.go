@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"cube/api"
+	"cube/api/problemkind"
 	"cube/fsm"
 )
 
@@ -167,8 +168,8 @@ func jobsOf(s *fsm.Snapshot, p *api.Problem) (jobs []string) {
 
 // threatensInstances reports whether a node's problem casts doubt on instances that still look healthy.
 func threatensInstances(p *api.Problem) bool {
-	return slices.Contains([]string{api.KindNodeDown, api.KindNodeDisconnected, api.KindNodeUnhealthy,
-		api.KindDiskFull, api.KindTunnel}, p.Kind)
+	blocks := problemkind.Of(p.Kind).Blocks
+	return blocks == problemkind.BlocksNode || (blocks == problemkind.BlocksMachine && p.Kind != api.KindReboot)
 }
 
 // bindingsOf returns the bindings of the volume that has a problem. For a spare copy, those lead to the current one.

@@ -52,7 +52,8 @@ type tracker struct {
 
 type openProblem struct {
 	model.ProblemRecord
-	ends time.Time // zero while the problem is in the list
+	ends  time.Time // zero while the problem is in the list
+	cause string    // as in api.Problem; empty if an earlier leader found it
 }
 
 // isOutOfSight reports whether the problem is on a machine that is down, and may well return with it.
@@ -77,7 +78,7 @@ func (s *Service) Lead(l *replica.Leadership) {
 	t.servers.Store(&api.ClusterStatus{Leader: s.replica.Name()})
 	for _, r := range s.replica.Snapshot().ProblemRecords() {
 		if t.open[r.ID] == nil && !r.Ended { // The record without a receiver comes first.
-			t.open[r.ID] = &openProblem{*r, t.Now().Add(takeoverTime)}
+			t.open[r.ID] = &openProblem{ProblemRecord: *r, ends: t.Now().Add(takeoverTime)}
 		}
 	}
 	s.tracker.Set(l, t)
@@ -163,12 +164,12 @@ func (t *tracker) update(snapshot *fsm.Snapshot, found []api.Problem, now time.T
 	for _, p := range found {
 		present[p.ID] = true
 		p.Since = now.UTC()
-		if known := t.open[p.ID]; known != nil && !isNewOutage(snapshot, &p, known.Since) {
+		if known := t.open[p.ID]; known != nil && !known.beginsAnew(snapshot, &p) {
 			p.Since = known.Since
 		}
-		t.open[p.ID] = &openProblem{ProblemRecord: model.RecordOf(&p)}
+		t.open[p.ID] = &openProblem{ProblemRecord: model.RecordOf(&p), cause: p.Cause}
 		stored := snapshot.ProblemRecord("", p.ID)
-		isStored := stored != nil && !isNewOutage(snapshot, &p, stored.Since)
+		isStored := stored != nil && stored.Since.Equal(p.Since)
 		needsRecord := !isStored && now.Sub(p.Since) >= storeAfter
 		if needsRecord && len(change.Put) < maxStored {
 			change.Put = append(change.Put, model.RecordOf(&p))
@@ -196,9 +197,13 @@ func (t *tracker) update(snapshot *fsm.Snapshot, found []api.Problem, now time.T
 	return change
 }
 
-// isNewOutage reports whether a machine is down again after the reboot during which its problem began.
-func isNewOutage(s *fsm.Snapshot, p *api.Problem, began time.Time) bool {
-	return p.Kind == api.KindNodeDown && began.Before(s.Node(p.NodeID).RebootedAt)
+// beginsAnew reports whether a machine is down again after the reboot during which its problem began, or whether a
+// later run has failed in another way.
+func (p *openProblem) beginsAnew(s *fsm.Snapshot, next *api.Problem) bool {
+	if next.Kind == api.KindNodeDown {
+		return p.Since.Before(s.Node(next.NodeID).RebootedAt)
+	}
+	return next.Name != p.Name && p.cause != "" && next.Cause != "" && next.Cause != p.cause
 }
 
 // since returns when a problem began, or the zero time if it isn't open.

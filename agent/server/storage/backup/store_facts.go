@@ -16,6 +16,9 @@ const factsTimeout = 5 * time.Second
 
 // StoreFacts says whether this server could use each store if it were the leader. It only reads.
 func (s *Service) StoreFacts(ctx context.Context) []model.StoreFacts {
+	if key, _ := s.keyring.ClusterKey(); key == nil { // A server that has just joined can't read the stores' keys yet.
+		return nil
+	}
 	targets := s.Targets()
 	ctx, cancel := context.WithTimeout(ctx, factsTimeout)
 	defer cancel()
