@@ -26,8 +26,8 @@ func ProblemOpened(p *api.Problem) string {
 	if p.Visitors != "" && p.Object == api.ProblemJob { // Its summary would name the sites again.
 		lines[1] = "Cause: " + p.Reason
 	}
-	if p.Kind == api.KindRouteFailing { // The first line has its reason too.
-		lines[1] = "Cause: Cube sees no other problem with job " + p.Name + "."
+	if p.Visitors != "" && p.Kind == api.KindRouteFailing { // The first line has all that is known.
+		lines[1] = ""
 	}
 	if p.Hint != "" {
 		lines = append(lines, "Fix: "+p.Hint)

@@ -100,11 +100,10 @@ func TestDeadMachineIsOneProblem(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c, chat := shopCluster(t, 3)
 		c.Clients[2].powerOff()
-		text := chat.accepts("ops", time.Minute, "Error: m3: Node is down")[0].Text
-		for _, want := range []string{"web.example.com", "Fix: ", "'cube node recover m3'", "has no good backup"} {
-			if !strings.Contains(text, want) {
-				t.Errorf("the message lacks %q:\n%s", want, text)
-			}
+		const alarm = "Error: Requests to web.example.com probably fail: a task that they need is down\nCause: m3: Node is"
+		text := chat.accepts("ops", time.Minute, alarm)[0].Text
+		if strings.Count(text, "\n") > 4 || !strings.Contains(text, "'cube node recover m3'") {
+			t.Errorf("the message is too long, or lacks the command:\n%s", text)
 		}
 		const dead = "node-down m3 (server-down m3, not-placed shop, route-failing shop, data-unreachable data_shop)"
 		var p api.Problem
@@ -124,12 +123,13 @@ func TestDeadMachineIsOneProblem(t *testing.T) {
 			time.Sleep(20 * time.Second)
 		}
 		c.listsProblems(0, dead, "crashing shop")
-		want := []string{"Error: m3", "Job shop: ", "Error: shop: 1 of 1 worker instance crashing", "Resolved"}
+		want := []string{alarm, "Job shop: ", "Error: shop: 1 of 1 worker instance crashing", "Resolved"}
 		chat.accepts("ops", 2*time.Minute, want...)
 
 		c.Clients[2].powerOn()
 		time.Sleep(4 * time.Minute)
-		if got := chat.accepts("ops", 0, append(want, "Resolved")...); got[4].Problems[0].ID != p.ID {
+		if got := chat.accepts("ops", 0, append(want, "Resolved")...); got[4].Problems[0].ID != p.ID ||
+			!strings.Contains(got[4].Text, "web.example.com is back") {
 			t.Errorf("got %q", got)
 		}
 	})
@@ -321,7 +321,7 @@ func TestRebootDoesNotMakeALaterOutageLookWorse(t *testing.T) {
 		app.powerOn()
 		time.Sleep(20 * time.Second)
 		database.powerOff()
-		if text := chat.accepts("ops", time.Minute, "Error: n2")[0].Text; !strings.Contains(text, "depends on") {
+		if text := chat.accepts("ops", time.Minute, "Error")[0].Text; !strings.Contains(text, "need is down\nCause: n2") {
 			t.Errorf("the message is:\n%s", text)
 		}
 	})

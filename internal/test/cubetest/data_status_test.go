@@ -36,7 +36,7 @@ func TestNotificationsNameTheData(t *testing.T) {
 		rows, n1 := c.runDatabase(), c.Clients[0]
 		n1.Crash()
 		got := chat.accepts("ops", 3*time.Minute, "Error: n1: Node is down")[0].Text
-		if !strings.Contains(got, "Data of job db is unreachable. Volume data_db is on n1") ||
+		if !strings.Contains(got, "It also affects db") ||
 			!strings.Contains(got, "cube node recover "+n1.Name) {
 			t.Errorf("got %q", got)
 		}

@@ -163,7 +163,7 @@ func TestNotifyEvents(t *testing.T) {
 		c.Clients[0].Crash()
 		chat.accepts("ops", 3*time.Minute, append(want, "Error: n1: Node is unhealthy", "Error: n1: Node is down")...)
 		got := chat.accepts("shop", time.Second, "Job shop:web", "Error: n1: Node is unh", "Error: n1: Node is down")
-		if text := got[2].Text; !strings.Contains(text, "- shop:web: ") || strings.Contains(text, "- web: ") {
+		if text := got[2].Text; !strings.Contains(text, "It also affects shop:web: ") {
 			t.Errorf("a team must hear of its own jobs, and of no others: %s", text)
 		}
 	})

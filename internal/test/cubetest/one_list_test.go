@@ -171,7 +171,8 @@ func TestOldProblemIsNotSentForANewCause(t *testing.T) {
 		if len(got) < 2 || !strings.Contains(got[0].Text, "out of memory") {
 			t.Fatalf("got %q", got)
 		}
-		if text := got[1].Text; !strings.HasPrefix(text, "Error: m3: Node is down\nweb.example.com ") {
+		if text := got[1].Text; !strings.HasPrefix(text, "Error: Requests to web.example.com ") ||
+			!strings.Contains(text, "\nCause: m3: Node is down") {
 			t.Errorf("the first alarm is %q", text)
 		}
 		for _, m := range got[2:] {

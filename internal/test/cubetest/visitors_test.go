@@ -191,7 +191,7 @@ func (c *Cluster) shows(job, status, problem string, within time.Duration) {
 func TestFailingRouteIsAProblem(t *testing.T) {
 	tier.Slow(t)
 	withSite(t, 3, func(t *testing.T, s *site) {
-		const failing, over = "Error: web: Requests to web.example.com are failing", "Resolved after"
+		const failing, over = "Error: Requests to web.example.com are failing", "Resolved after"
 		const server = "Warning: s"
 		s.errors[1].Store(100)
 		s.shows("web", api.JobUnhealthy, "all requests get a server error", 40*time.Second)
