@@ -32,7 +32,7 @@ func troublesOf(n *api.Node) (found []nodeTrouble) {
 		{key: "volume.trouble", summary: "A volume is missing", text: "volume not available: "},
 	} {
 		if text := n.Attributes[t.key]; text != "" {
-			t.text += text
+			t.text += Attribute(text)
 			found = append(found, t)
 		}
 	}

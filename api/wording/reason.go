@@ -51,12 +51,12 @@ func partText(p reason.Part, depth int) string {
 // templates returns the texts that only need their placeholders filled in.
 func templates() []map[reason.Kind]string {
 	return []map[reason.Kind]string{instanceTexts, schedulerTexts, clusterTexts, certificateTexts, oneOffTexts,
-		rejectionTexts, downtimeTexts}
+		rejectionTexts, downtimeTexts, nodeTexts}
 }
 
 // phrases returns the texts that depend on their arguments in other ways.
 func phrases() []map[reason.Kind]func(arguments) string {
-	return []map[reason.Kind]func(arguments) string{instancePhrases, schedulerPhrases, clusterPhrases}
+	return []map[reason.Kind]func(arguments) string{instancePhrases, schedulerPhrases, clusterPhrases, nodePhrases}
 }
 
 // formats indexes all texts by their stored code.

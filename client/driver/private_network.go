@@ -23,9 +23,9 @@ type PrivateNetwork interface {
 	// Sync replaces either the containers or the other members by the running ones, which list returns. It keeps those
 	// that are starting. This is the only way in which members leave, so it must be called regularly.
 	Sync(ctx context.Context, containers bool, list func() ([]Member, error)) error
-	// SetNamesProblem reports why containers can't use the network, and how to fix it. An empty string clears the
+	// SetNamesProblem reports why containers can't use the network, and how to fix it. An empty reason clears the
 	// problem.
-	SetNamesProblem(string)
+	SetNamesProblem(api.Reason)
 }
 
 // Bridge describes the network that a driver must create for its containers.
@@ -154,6 +154,3 @@ func (n *Network) opensOwnAddress(p api.PortBinding) bool {
 		return sameAddress && sameProtocol && o.Overlaps(api.PortBinding{Host: p.Host})
 	})
 }
-
-// Unprotected ends the description of a problem that leaves a node without a bridge.
-const Unprotected = ". Until then, its instances' ports and the cloud's metadata service are unprotected"

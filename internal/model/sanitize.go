@@ -1,6 +1,7 @@
 package model
 
 import (
+	"maps"
 	"math"
 	"reflect"
 	"strings"
@@ -66,7 +67,14 @@ func (s *AllocationStatus) Sanitize() {
 
 // SanitizeNode repairs the description that a node has sent of itself.
 func SanitizeNode(n *api.Node) {
+	troubles := map[string]string{} // Sanitize would take their codes for text.
+	for name, value := range n.Attributes {
+		if r, ok := reason.As(value); ok && strings.HasSuffix(name, ".trouble") {
+			troubles[SanitizeText(name)] = string(reason.Sanitize(r, sanitizeRune))
+		}
+	}
 	Sanitize(n)
+	maps.Copy(n.Attributes, troubles)
 	n.SharedDirectories = n.SharedDirectories[:min(len(n.SharedDirectories), api.MaxNodeVolumes)]
 	n.SpecialFiles = n.SpecialFiles[:min(len(n.SpecialFiles), api.MaxNodeVolumes)]
 	n.LowDisks = n.LowDisks[:min(len(n.LowDisks), api.MaxLowDisks)]

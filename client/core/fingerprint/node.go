@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/client/core/driverset"
 	"cube/client/core/state"
 	"cube/internal/lib/restic"
@@ -225,7 +226,7 @@ func (n *Node) Update() {
 	}
 	if n.cfg.Saver != nil {
 		if err := n.cfg.Saver.LastError(); err != nil {
-			attributes["client.trouble"] = "failed to save client state: " + err.Error()
+			attributes["client.trouble"] = string(reason.StateUnsaved.New(err))
 		}
 	}
 	if devices.problem != "" {
@@ -244,7 +245,7 @@ func (n *Node) Update() {
 		attributes[api.AttributeMissingVolumes] = strings.Join(volumes.missing, " ")
 	}
 	if orphans.problem != "" {
-		attributes["container.trouble"] = orphans.problem
+		attributes["container.trouble"] = string(orphans.problem)
 	}
 	settings := n.Settings()
 	node := &api.Node{

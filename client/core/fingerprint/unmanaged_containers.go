@@ -2,10 +2,11 @@ package fingerprint
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
+	"cube/api/reason"
+	"cube/api/wording"
 	"cube/client/driver"
 )
 
@@ -48,32 +49,24 @@ func (n *Node) fingerprintOrphans(ctx context.Context) {
 	n.orphans = foundOrphans{searched: true, problem: problem}
 	n.mu.Unlock()
 	if problem != "" && problem != before.problem {
-		n.cfg.Log.Warn(problem)
+		n.cfg.Log.Warn(wording.Reason(problem))
 	}
 }
 
 // foundOrphans is the result of the latest successful search for orphans.
 type foundOrphans struct {
 	searched bool
-	problem  string
+	problem  reason.Reason
 }
 
-func describeOrphans(all []driver.Orphan) string {
+func describeOrphans(all []driver.Orphan) reason.Reason {
 	if len(all) == 0 {
 		return ""
 	}
 	var names, jobs []string
 	for _, o := range all[:min(len(all), maxNamedOrphans)] {
-		names, jobs = append(names, o.Name), append(jobs, "job "+o.Job)
+		names, jobs = append(names, o.Name), append(jobs, o.Job)
 	}
 	slices.Sort(jobs)
-	what, which := fmt.Sprintf("%d containers", len(all)), "them"
-	switch {
-	case len(all) == 1:
-		what, which = "1 container", "it"
-	case len(all) > len(names):
-		which = fmt.Sprintf("the first %d", len(names))
-	}
-	return fmt.Sprintf("Cube no longer manages %s (%s) started before this node's data directory was reset. To remove %s, run this on the node: docker rm -f %s",
-		what, strings.Join(slices.Compact(jobs), ", "), which, strings.Join(names, " "))
+	return reason.Orphans.New(len(all), strings.Join(slices.Compact(jobs), " "), len(names), names)
 }

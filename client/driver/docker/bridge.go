@@ -174,19 +174,16 @@ func (d *Driver) createNetwork(ctx context.Context, b *driver.Bridge) error {
 }
 
 // cannotDisableICC reports whether the engine has refused a network because of optionICC. Podman lacks the option, and
-// Docker needs a kernel module and its setting; see isolationProblem.
+// Docker needs a kernel module and its setting; see isUnfiltered.
 func cannotDisableICC(err error) bool {
 	return hasText(err, optionICC) || hasText(err, "cannot restrict inter-container communication") ||
 		hasText(err, "bridge-nf-call")
 }
 
-// isolationProblem returns a message if the traffic between the containers on the bridge bypasses the rules.
-func (d *Driver) isolationProblem() string {
+// isUnfiltered reports whether the traffic between the containers on the bridge bypasses the rules.
+func (d *Driver) isUnfiltered() bool {
 	_, err := os.Stat("/proc/sys/net/bridge/bridge-nf-call-iptables") // missing without the module
-	if d.network.bridge.Load() == nil || err == nil {
-		return ""
-	}
-	return "containers on this node can reach each other directly. To prevent that, run this on the node: modprobe br_netfilter"
+	return d.network.bridge.Load() != nil && err != nil
 }
 
 // wasPruned reports whether the network has disappeared since joinBridge returned e.

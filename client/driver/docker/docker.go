@@ -23,6 +23,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/client/driver"
 	"cube/client/driver/transcript"
 	"cube/internal/model"
@@ -182,14 +183,14 @@ func (d *Driver) Fingerprint(ctx context.Context) api.DriverInfo {
 		site, err := d.engineSite(ctx)
 		remote := err == nil && !site.isLocal()
 		if remote {
-			d.network.server.SetNamesProblem(site.remoteBecause + driver.Unprotected)
+			d.network.server.SetNamesProblem(reason.Unprotected.New(site.remoteBecause))
 		}
-		if remote || d.isolationProblem() != "" {
+		if remote || d.isUnfiltered() {
 			found.Attributes[api.AttributeUnprotected] = "true"
 		}
 	}
-	if problem := d.isolationProblem(); problem != "" {
-		found.Attributes["trouble"] = problem
+	if d.isUnfiltered() {
+		found.Attributes["trouble"] = string(reason.BridgeIsUnfiltered.New())
 	}
 	if err := d.checkRules(ctx); err != nil {
 		d.log.Debug("failed to look for Docker's firewall rules", "error", err)

@@ -9,12 +9,14 @@ import (
 	"strings"
 
 	"github.com/docker/docker/api/types/network"
+
+	"cube/api/reason"
 )
 
 // engineSite says where the engine runs, as seen from the agent.
 type engineSite struct {
-	of            *engine // the connection that was asked
-	remoteBecause string  // why the engine is not local, and what to do about it
+	of            *engine       // the connection that was asked
+	remoteBecause reason.Reason // why the engine is not local, and what to do about it
 	usernsRemap   bool
 }
 
@@ -41,11 +43,11 @@ func (d *Driver) engineSite(ctx context.Context) (*engineSite, error) {
 	name := bridge.Options[optionName]
 	switch {
 	case slices.Contains(info.SecurityOptions, "name=rootless"):
-		site.remoteBecause = "Docker is running in rootless mode. Use a Docker engine that runs as root"
+		site.remoteBecause = reason.EngineRootless.New()
 	case isRemote(d.engine().DaemonHost()) || strings.Contains(info.OperatingSystem, "Docker Desktop"):
-		site.remoteBecause = "Docker is running on another machine or in a VM. Run the agent on the same host as Docker Engine"
+		site.remoteBecause = reason.EngineElsewhere.New()
 	case name != "" && !hasInterface(name, bridge.IPAM.Config):
-		site.remoteBecause = "Docker's bridge is not in the agent's network namespace. Run the agent in Docker's network namespace"
+		site.remoteBecause = reason.BridgeElsewhere.New()
 	}
 	d.site.Store(site)
 	return site, nil

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"net/netip"
 	"os"
@@ -15,6 +14,7 @@ import (
 	"github.com/miekg/dns"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/client/driver/netns"
 )
 
@@ -83,9 +83,9 @@ func (f *firewallCheck) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	problem := ""
+	var problem reason.Reason
 	if !f.passed {
-		problem = fmt.Sprintf("a firewall blocks traffic from %s to %s. To allow it, run this on the node: iptables -I INPUT -i %[1]s -d %[2]s -j ACCEPT", bridge.Name, bridge.Gateway())
+		problem = reason.FirewallBlocks.New(bridge.Name, bridge.Gateway().String())
 	}
 	d.network.server.SetNamesProblem(problem)
 	return nil

@@ -91,7 +91,7 @@ type status struct {
 	Stopping     bool `json:",omitempty"` // the process asks to be replaced
 	Subscription rpc.Subscription
 	DNS          netip.Addr        // invalid if service names are not available
-	NamesError   string            `json:",omitempty"`
+	NamesError   string            `json:",omitempty"` // see reason.Of
 	PortErrors   map[string]string `json:",omitempty"` // see stream.Proxy.PortErrors
 	Shortages    []shortage.Kind   `json:",omitempty"`
 }

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 
 	"cube/api"
+	"cube/api/wording"
 	"cube/client/network/edge/shortage"
 	"cube/client/network/edge/stream"
 	"cube/client/network/edge/table"
@@ -26,7 +27,7 @@ func TestAShortageIsAProblemOfTheNodeUntilItIsOver(t *testing.T) {
 			latest, err := h.next()
 			n := &api.Node{Attributes: map[string]string{}}
 			(&Supervisor{status: latest}).Fingerprint(n)
-			if err != nil || strings.Contains(n.Attributes["edge.trouble"], "UDP flows") != want {
+			if err != nil || strings.Contains(wording.Attribute(n.Attributes["edge.trouble"]), "UDP flows") != want {
 				t.Fatalf("got %v, %v", n.Attributes, err)
 			}
 			p.table.Shortages.Record(shortage.Flows)

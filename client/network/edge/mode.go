@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"cube/api"
+	"cube/api/wording"
 	"cube/internal/lib/atomicfile"
 )
 
@@ -54,7 +55,7 @@ func (s *Supervisor) SetMode(ctx context.Context, mode api.EdgeMode) (err error)
 	}
 	s.waitFor(ctx, func() bool {
 		if !s.switching && s.startProblem != "" {
-			err = api.Errorf(api.CodeConflict, "%s", s.startProblem)
+			err = api.Errorf(api.CodeConflict, "%s", wording.Reason(s.startProblem))
 		}
 		return !s.switching
 	})

@@ -10,12 +10,11 @@ import (
 	"strings"
 
 	"cube/api"
-	"cube/client/driver"
+	"cube/api/reason"
+	"cube/api/wording"
 	"cube/client/network/edge/vip"
 	"cube/internal/model"
 )
-
-const namesProblem = "containers on this node can't reach services by name: "
 
 // Notes returns messages to show when the agent starts.
 func (s *Supervisor) Notes() []string { return s.notes }
@@ -31,12 +30,14 @@ func (s *Supervisor) Ingress() IngressSettings {
 }
 
 // SetNamesProblem implements driver.PrivateNetwork.
-func (s *Supervisor) SetNamesProblem(problem string) { s.setNamesProblem(&s.driverProblem, problem) }
+func (s *Supervisor) SetNamesProblem(problem reason.Reason) {
+	s.setNamesProblem(&s.driverProblem, problem)
+}
 
-func (s *Supervisor) setNamesProblem(field *string, problem string) {
+func (s *Supervisor) setNamesProblem(field *reason.Reason, problem reason.Reason) {
 	s.change(func() {
 		if problem != "" && problem != *field {
-			s.log.Warn(namesProblem + problem)
+			s.log.Warn(wording.Reason(reason.NoServiceNames.New(problem)))
 		}
 		*field = problem
 	})
@@ -48,7 +49,7 @@ func (s *Supervisor) Fingerprint(n *api.Node) {
 	defer s.mu.Unlock()
 	latest := cmp.Or(s.status, &status{})
 	in := s.cfg.Ingress
-	var problems []string
+	var problems []reason.Reason
 	if s.startProblem != "" {
 		problems = append(problems, s.startProblem)
 		if s.running && in.Enabled {
@@ -57,41 +58,51 @@ func (s *Supervisor) Fingerprint(n *api.Node) {
 	}
 	s.describeEdge(n, in)
 	for _, port := range slices.Sorted(maps.Keys(latest.PortErrors)) {
-		problems = append(problems, fmt.Sprintf("the edge can't expose port %s: %s", port, latest.PortErrors[port]))
+		problems = append(problems, reason.EdgePortTaken.New(port, latest.PortErrors[port]))
 		n.Attributes["edge.expose."+port] = fmt.Sprintf("%.100s", latest.PortErrors[port]) // shown by 'cube route'
 	}
 	problems = append(problems, s.networkProblems(latest)...)
 	for _, kind := range latest.Shortages {
-		problems = append(problems, kind.Problem())
+		problems = append(problems, reason.EdgeLacks.New(string(kind)))
 	}
 	if len(problems) > 0 {
-		n.Attributes["edge.trouble"] = fmt.Sprintf("%.500s", strings.Join(problems, "; "))
+		n.Attributes["edge.trouble"] = string(reason.Limit(reason.Join(problems...), maxTrouble))
 	}
 	// The process only starts with the first instance. The scheduler must know before then if the node is unprotected.
 	lacksPrivileges := os.Geteuid() != 0 && !latest.DNS.IsValid()
 	if lacksPrivileges || unsupported(s.blockErr) || latest.NamesError != "" {
 		n.Attributes[api.AttributeUnprotected] = "true"
 	}
-	if problem := cmp.Or(s.driverProblem, s.blockProblem, latest.NamesError); problem != "" {
-		if err := s.withoutRules(problem); err != nil && strings.HasSuffix(problem, driver.Unprotected) {
-			problem = err.Error()
+	if problem := cmp.Or(s.driverProblem, s.blockProblem, latest.namesProblem()); problem != "" {
+		cause, lacksRules := reason.Unprotected.Parse(problem)
+		if lacksRules && s.table.network().Address.IsValid() {
+			problem = reason.NoInstanceStart.New(cause)
 		}
-		n.Attributes["names.trouble"] = fmt.Sprintf("%s%.500s", namesProblem, problem)
+		n.Attributes["names.trouble"] = string(reason.NoServiceNames.New(problem))
 	}
 }
 
+const maxTrouble = 1000 // bytes
+
+func (s *status) namesProblem() reason.Reason {
+	if s.NamesError == "" {
+		return ""
+	}
+	return reason.Unprotected.New(reason.Of(s.NamesError))
+}
+
 // networkProblems returns what is wrong with the machine's network. s.mu must be held.
-func (s *Supervisor) networkProblems(latest *status) (problems []string) {
+func (s *Supervisor) networkProblems(latest *status) (problems []reason.Reason) {
 	// The tunnel's routes can hide a part of another network before the node has a block, and a VPN can come up later.
 	network := s.table.network()
 	rangeInUse := network.Address.IsValid() || latest.DNS.IsValid()
 	if s.blockErr == nil && rangeInUse {
-		if err := vip.CheckUnused(network.Prefix()); err != nil {
-			problems = append(problems, err.Error())
+		if problem := vip.Overlap(network.Prefix()); problem != "" {
+			problems = append(problems, problem)
 		}
 	}
 	if s.table.network().lacksForwarding() {
-		problems = append(problems, "IP forwarding is off, which cuts this node's containers off from other machines. Run 'sysctl -w net.ipv4.ip_forward=1', and look in /etc/sysctl.d for what has turned it off")
+		problems = append(problems, reason.ForwardingOff.New())
 	}
 	return problems
 }

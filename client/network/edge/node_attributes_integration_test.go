@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/api/wording"
 	"cube/internal/test/netnstest"
 )
 
@@ -21,7 +22,7 @@ func TestIdleNodeReportsAnOverlappingNetwork(t *testing.T) {
 		netnstest.Sh(t, "ip route flush dev vpn; ip route add %s dev vpn", route)
 		n := &api.Node{Attributes: map[string]string{}}
 		s.Fingerprint(n)
-		if strings.Contains(n.Attributes["edge.trouble"], "overlaps") != want {
+		if strings.Contains(wording.Attribute(n.Attributes["edge.trouble"]), "overlaps") != want {
 			t.Errorf("with a route to %s, got %v", route, n.Attributes)
 		}
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sys/unix"
 
-	"cube/client/driver"
 	"cube/client/driver/netns"
 	"cube/client/network/edge/stream"
 	"cube/client/network/edge/table"
@@ -141,7 +140,7 @@ func (p *process) start(ctx context.Context, in *startup) error {
 			return err
 		}
 		p.log.Warn("service discovery is unavailable", "error", err)
-		p.fixed.NamesError = describeNamesError(err) + driver.Unprotected
+		p.fixed.NamesError = string(describeNamesError(err))
 	}
 	if ingress.Enabled {
 		if err := p.serveIngress(ctx, ingress, in.Sockets); err != nil {

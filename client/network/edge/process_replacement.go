@@ -9,6 +9,9 @@ import (
 	"reflect"
 	"strings"
 	"syscall"
+
+	"cube/api/reason"
+	"cube/api/wording"
 )
 
 // ensureProcess starts a process unless an up-to-date one is running. If the start fails, any outdated process keeps
@@ -30,7 +33,7 @@ func (s *Supervisor) ensureProcess(ctx context.Context) {
 	}
 	in.Block = s.claimBlock(in.Settings.Network)
 	var err error
-	problem := "the edge process failed to start"
+	failure := reason.EdgeNotStarted
 	switch {
 	case s.current == nil:
 		hasWork := in.Block.IsValid() || s.cfg.Ingress.Enabled
@@ -42,17 +45,16 @@ func (s *Supervisor) ensureProcess(ctx context.Context) {
 	case old.Stopping:
 		err = s.replace(ctx, in)
 	case old.differsFrom(&in):
-		problem = "the edge process will keep its old version and settings until the agent restarts, because its replacement failed to start"
+		failure = reason.EdgeNotReplaced
 		in.RequireNames = old.DNS.IsValid()
 		err = s.replace(ctx, in)
 	}
 	s.holdNameSockets()
-	if err == nil {
-		problem = ""
-	} else {
-		problem = fmt.Sprintf("%s: %v. See %s", problem, err, s.LogPath())
+	var problem reason.Reason
+	if err != nil {
+		problem = failure.New(err, s.LogPath())
 		if problem != oldProblem {
-			s.log.Error(problem)
+			s.log.Error(wording.Reason(problem))
 		}
 	}
 	s.change(func() {

@@ -13,6 +13,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/api"
+	"cube/api/reason"
+	"cube/api/wording"
 	"cube/client/driver"
 	"cube/internal/lib/signal"
 )
@@ -64,11 +66,11 @@ type Supervisor struct {
 	switching     bool    // the process has yet to be replaced for a new mode
 	status        *status // last reported status, kept after the process exits; nil before the first start
 	table         savedTable
-	startProblem  string
-	blockProblem  string // see claimBlock
-	driverProblem string // see SetNamesProblem
-	blockErr      error  // the cause of blockProblem
-	cursor        uint32 // see nextAddress
+	startProblem  reason.Reason
+	blockProblem  reason.Reason // see claimBlock
+	driverProblem reason.Reason // see SetNamesProblem
+	blockErr      error         // the cause of blockProblem
+	cursor        uint32        // see nextAddress
 	// settled says when each attached member has started or failed to. The time is zero until then.
 	settled map[driver.Key]time.Time
 }
@@ -205,7 +207,7 @@ func (s *Supervisor) start(ctx context.Context, in startup, listeners socketFile
 	}
 	s.log.Info("started the edge process", "log", s.LogPath())
 	if first.NamesError != "" {
-		s.log.Warn(namesProblem + first.NamesError)
+		s.log.Warn(wording.Reason(reason.NoServiceNames.New(first.namesProblem())))
 	}
 	s.change(func() { s.status = first })
 	return nil

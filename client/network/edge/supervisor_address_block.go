@@ -2,13 +2,12 @@ package edge
 
 import (
 	"errors"
-	"fmt"
 	"net/netip"
 	"os"
 	"syscall"
 
 	"cube/api"
-	"cube/client/driver"
+	"cube/api/reason"
 	"cube/client/network/edge/vip"
 )
 
@@ -19,16 +18,16 @@ func (s *Supervisor) claimBlock(network api.Network) (prefix netip.Prefix) {
 	if err == nil {
 		block, err = vip.Claim(vip.Config{Dir: s.cfg.Dir, Network: network})
 	}
-	problem := ""
+	var problem reason.Reason
 	switch {
 	case err == nil:
 		prefix = block.Prefix()
 	case errors.Is(err, os.ErrPermission) && os.Geteuid() != 0:
-		problem = "the agent is not running as root. Start it with sudo" + driver.Unprotected
+		problem = reason.Unprotected.New(reason.AgentNotRoot.New())
 	case unsupported(err) || s.cfg.Dev:
-		problem = describeNamesError(err) + driver.Unprotected
+		problem = reason.Unprotected.New(describeNamesError(err))
 	default:
-		problem = err.Error()
+		problem = reason.FromText(err.Error())
 	}
 	s.setNamesProblem(&s.blockProblem, problem)
 	s.change(func() { s.blockErr = err })
@@ -48,16 +47,16 @@ func unsupported(err error) bool {
 }
 
 // describeNamesError adds a suggested fix to kernel errors.
-func describeNamesError(err error) string {
+func describeNamesError(err error) reason.Reason {
 	var errno syscall.Errno
 	errors.As(err, &errno)
 	switch errno {
 	case syscall.EPERM:
-		return fmt.Sprintf("%v. Give the agent the CAP_NET_ADMIN capability", err)
+		return reason.NeedsNetAdmin.New(err)
 	case syscall.EPROTONOSUPPORT, syscall.EOPNOTSUPP, syscall.EAFNOSUPPORT, syscall.EINVAL, syscall.ENOENT:
-		return fmt.Sprintf("%v. Check that the kernel supports nftables with NAT, and restart the agent", err)
+		return reason.NeedsNftables.New(err)
 	}
-	return err.Error()
+	return reason.FromText(err.Error())
 }
 
 // releaseBlock releases the node's address block and removes any nftables rules left behind by a killed process.

@@ -7,10 +7,11 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
+	"cube/api/wording"
 	"cube/client/driver"
 	"cube/client/driver/netns"
 	"cube/client/network/edge/vip"
@@ -123,9 +124,9 @@ func (s *Supervisor) Bridge(ctx context.Context) (bridge *driver.Bridge, err err
 				err = s.withoutRules(s.blockProblem)
 			}
 		case current:
-			err = s.withoutRules(s.status.NamesError)
+			err = s.withoutRules(s.status.namesProblem())
 		case s.startProblem != "":
-			err = errors.New(s.startProblem)
+			err = errors.New(wording.Reason(s.startProblem))
 		case s.removed.Err() != nil:
 			err = errors.New("the node has been removed from the cluster")
 		default:
@@ -139,11 +140,12 @@ func (s *Supervisor) Bridge(ctx context.Context) (bridge *driver.Bridge, err err
 // withoutRules returns an error if instances must not start on a node that can't have firewall rules, for the given
 // reason. Other nodes trust what comes out of the tunnel, so a container there could reach every namespace.
 // s.mu must be held.
-func (s *Supervisor) withoutRules(problem string) error {
+func (s *Supervisor) withoutRules(problem reason.Reason) error {
 	if !s.table.network().Address.IsValid() {
 		return nil
 	}
-	return errors.New(strings.TrimSuffix(problem, driver.Unprotected) + ". Until then, no instances start on this node")
+	cause, _ := reason.Unprotected.Parse(problem)
+	return errors.New(wording.Reason(reason.NoInstanceStart.New(cmp.Or(cause, problem))))
 }
 
 // Subnet returns the subnet of the node's bridge, or the zero value if it has none yet. It doesn't start the process.

@@ -6,11 +6,10 @@ import (
 	"testing"
 
 	"cube/api"
-	"cube/client/driver"
 )
 
 func TestNothingStartsInTheTunnelWithoutRules(t *testing.T) {
-	s := &Supervisor{running: true, status: &status{NamesError: "rules rejected" + driver.Unprotected}}
+	s := &Supervisor{running: true, status: &status{NamesError: "rules rejected"}}
 	if bridge, err := s.Bridge(t.Context()); bridge != nil || err != nil {
 		t.Errorf("without a tunnel: %v, %v", bridge, err)
 	}

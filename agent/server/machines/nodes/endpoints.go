@@ -2,6 +2,7 @@ package nodes
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -55,6 +56,12 @@ func (s *Service) nodeView(snapshot *fsm.Snapshot, n *api.Node) *api.NodeView {
 		v.LastContact, v.Connected = c.LastSeen, c.Connected
 	}
 	v.Problems = wording.NodeProblems(n, l != nil && !v.Connected)
+	if len(v.Problems) > 0 {
+		v.Attributes = maps.Clone(n.Attributes)
+		for name, value := range v.Attributes {
+			v.Attributes[name] = wording.Attribute(value)
+		}
+	}
 	return v
 }
 

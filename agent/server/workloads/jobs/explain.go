@@ -150,7 +150,8 @@ func namesWarnings(snapshot *fsm.Snapshot, job *api.Job) (warnings []api.Problem
 		n := snapshot.Node(row.Node)
 		hasTrouble := n != nil && n.Attributes["names.trouble"] != ""
 		if hasTrouble && len(warnings) < limit {
-			warnings = append(warnings, wording.JobWarning(job.Name, n.Name+": "+n.Attributes["names.trouble"], ""))
+			trouble := wording.Attribute(n.Attributes["names.trouble"])
+			warnings = append(warnings, wording.JobWarning(job.Name, n.Name+": "+trouble, ""))
 		}
 	}
 	return warnings

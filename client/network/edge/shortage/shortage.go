@@ -21,19 +21,6 @@ const (
 	Ports       Kind = "ports"
 )
 
-// Problem says what has happened, and what to do.
-func (k Kind) Problem() string {
-	switch k {
-	case Flows:
-		return "the edge's table of UDP flows was full, so it dropped the idlest. Have callers reuse their sockets, or raise net.ipv4.ip_local_port_range and the open file limit"
-	case Memory:
-		return "the edge was overloaded, and closed the connections that held the most memory. Look for their address in edge.log. If they were real visitors, add memory or another edge"
-	case Ports:
-		return "the edge ran out of local ports. Have callers reuse their connections, add instances, or widen net.ipv4.ip_local_port_range"
-	}
-	return "the edge had too many connections, and closed some. Look for the caller in edge.log, or raise the agent's open file limit"
-}
-
 // Recorder holds the recent shortages. The zero value is ready to use, and is safe for concurrent use.
 type Recorder struct {
 	mu     sync.Mutex

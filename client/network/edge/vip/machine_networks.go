@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/internal/model"
 )
 
@@ -60,14 +61,14 @@ func (names deviceNames) of(r netlink.Route) (string, bool) {
 	return names[index], true
 }
 
-// CheckUnused returns an error if one of the machine's networks conflicts with the cluster's range.
-func CheckUnused(within netip.Prefix) error {
+// Overlap says which of the machine's networks conflicts with the cluster's range, or returns "".
+func Overlap(within netip.Prefix) reason.Reason {
 	networks, err := MachineNetworks()
 	if err != nil {
-		return err
+		return reason.FromText(err.Error())
 	}
 	if n, found := networks.Conflict(within); found {
-		return fmt.Errorf("the cluster's range %s overlaps the route to %s on %s. Choose another in the network block, such as %s, with 'cube settings apply'", within, n.Prefix, n.Device, networks.FreeRange())
+		return reason.RangeOverlaps.New(within.String(), n.Prefix.String(), n.Device, networks.FreeRange().String())
 	}
-	return nil
+	return ""
 }

@@ -32,7 +32,7 @@ func TestRangeAvoidsTheMachinesNetworks(t *testing.T) {
 		if got := networks.FreeRange(); got.String() != c.want {
 			t.Errorf("%s: got %s, want %s", c.setup, got, c.want)
 		}
-		if err := CheckUnused(api.Network{}.Prefix()); (err != nil) != c.conflict {
+		if err := Overlap(api.Network{}.Prefix()); (err != "") != c.conflict {
 			t.Errorf("%s: for the default range, got %v", c.setup, err)
 		}
 		netnstest.Sh(t, "ip link delete lan")

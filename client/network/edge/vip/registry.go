@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cube/api"
+	"cube/api/wording"
 	"cube/internal/lib/atomicfile"
 )
 
@@ -139,8 +140,8 @@ func (r *registry) reserve(network api.Network) (*Block, error) {
 	memo := filepath.Join(r.caller, "address-block")
 	text, _ := os.ReadFile(memo)
 	previous, _ := netip.ParseAddr(string(text))
-	if err := CheckUnused(network.Prefix()); err != nil {
-		return nil, err
+	if problem := Overlap(network.Prefix()); problem != "" {
+		return nil, errors.New(wording.Reason(problem))
 	}
 	var taken [maxBlocks]bool
 	for first := range r.owners {
