@@ -97,6 +97,12 @@ func SitesRecovered(sites []string, p *api.Problem) string {
 	return "Update: " + sitesBack(sites) + "\nStill open: " + p.Headline()
 }
 
+// CauseEnded is the message about the end of a problem whose sites go on failing for another reason.
+func CauseEnded(sites []string, p *api.Problem) string {
+	return "Update: Requests to " + brief.List(sites, maxMessageSites) + " still fail, for another reason\nOnly this has ended: " +
+		p.Headline() + "\nFor what is left, run 'cube status'."
+}
+
 func sitesBack(sites []string) string {
 	if len(sites) == 1 {
 		return sites[0] + " is back"

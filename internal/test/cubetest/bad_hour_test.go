@@ -147,7 +147,7 @@ func (h *badHour) watch(d time.Duration) {
 		failing := h.failing
 		h.mu.Unlock()
 		last := h.lastWord()
-		isAlarm := last.State == "open" && !strings.HasPrefix(last.Text, "Update")
+		isAlarm := strings.Contains(last.Text, ": Requests to") && !strings.HasPrefix(last.Text, "Resolved")
 		if !failing.IsZero() && time.Since(failing) > time.Minute && !isAlarm {
 			h.fail("the site has been down since %s, but no message says so", failing.Format(time.TimeOnly))
 		}
@@ -223,6 +223,18 @@ func TestFlappingSiteSendsAFewMessages(t *testing.T) {
 		h.watch(90 * time.Second)
 		if last := h.lastWord(); len(h.chat.received("ops")) == before || last.State != "open" {
 			h.fail("nothing tells of the new version")
+		}
+	})
+}
+
+func TestEndOfACrashIsNotTheEndOfAnOlderOutage(t *testing.T) {
+	withBadHour(t, 1, func(h *badHour) {
+		h.setGlitch(true)
+		h.watch(time.Minute)
+		h.crashTask("shop", "web")
+		h.watch(3 * time.Minute)
+		if last := h.lastWord(); !strings.Contains(last.Text, "still fail") {
+			h.fail("the last word on the site is: %s", last)
 		}
 	})
 }

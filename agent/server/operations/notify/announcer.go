@@ -85,14 +85,17 @@ func (w Webhook) concerns(p api.Problem) bool {
 type news struct {
 	problem api.Problem
 	record  model.ProblemRecord
-	end     time.Time // if the record has ended
+
+	// If the record has ended: when, and which of its sites now suffer from another problem.
+	end     time.Time
+	failing []string
 }
 
 // next returns the change that brings the webhook up to date, or nil. The caller must commit it.
 func (a *announcer) next(s *fsm.Snapshot, list []api.Problem, lasts func(id string) bool,
 	now time.Time) *fsm.RecordProblems {
 	c := &comparison{announcer: a, Snapshot: s, now: now, change: &fsm.RecordProblems{Receiver: a.webhook.Name},
-		sites: newSiteStates(s, list), away: map[string]time.Time{}}
+		sites: newSiteStates(s, list), away: map[string]time.Time{}, awaited: map[string]bool{}}
 	list, recovering := a.withoutRecovering(list, now)
 	if len(backlog(s, a.webhook.Name)) >= maxBacklog {
 		return nil
@@ -194,6 +197,8 @@ func (a *announcer) send(change *fsm.RecordProblems, all []news, now time.Time) 
 func (n *news) text() string {
 	flaps := n.record.Returns >= flapLimit
 	switch {
+	case len(n.failing) > 0:
+		return wording.CauseEnded(n.failing, &n.problem)
 	case n.record.Ended && flaps:
 		return wording.ProblemEnded(&n.problem, n.end, n.record.Returns)
 	case n.record.Ended:

@@ -29,10 +29,11 @@ const (
 type comparison struct {
 	*announcer
 	*fsm.Snapshot
-	now    time.Time
-	change *fsm.RecordProblems
-	sites  siteStates
-	away   map[string]time.Time // becomes announcer.absences
+	now     time.Time
+	change  *fsm.RecordProblems
+	sites   siteStates
+	away    map[string]time.Time // becomes announcer.absences
+	awaited map[string]bool      // the sites of whose return a problem that goes on will tell
 }
 
 // factsOf returns what is news about a problem, and its consequences, which are only news if they come late.
@@ -146,6 +147,7 @@ func (c *comparison) sitesOver(r *model.ProblemRecord) (over []string) {
 		if c.sites.suffers(site) {
 			continue
 		}
+		c.awaited[site] = true
 		id := r.ID + " " + site
 		c.away[id] = cmp.Or(c.absences[id], c.now)
 		if c.now.Sub(c.away[id]) >= problemkind.Brief {
@@ -188,11 +190,18 @@ func (c *comparison) miss(r model.ProblemRecord, lasts bool) []news {
 	r.Ended = true
 	r.ToldAt = c.now.UTC()
 	p := api.Problem{Kind: r.Kind, Object: r.Object, Name: r.Name, Summary: r.Summary, Since: r.Since}
-	p.Sites = slices.DeleteFunc(sites, func(site string) bool { return c.sites.suffers(site) || c.sites.isGone(site) })
+	var failing []string
+	for _, site := range sites {
+		if c.sites.suffers(site) {
+			failing = append(failing, site)
+		} else if !c.sites.isGone(site) && !c.awaited[site] {
+			p.Sites = append(p.Sites, site)
+		}
+	}
 	if r.Object == api.ProblemNode && r.NodeID != "" && c.Node(r.NodeID) == nil {
 		p.Reason = wording.NodeRemoved
 	}
-	return []news{{p, r, c.away[r.ID]}}
+	return []news{{p, r, c.away[r.ID], failing}}
 }
 
 // isToldByOther reports whether the problem from which a site now suffers has named it in a message.

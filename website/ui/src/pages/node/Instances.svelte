@@ -88,7 +88,11 @@
         </table>
         <Pager total={rows.length} {size} />
       {:else if hidden <= 0 || !denial('read')}
-        <p class="note muted">No instances are running on this node.</p>
+        <p class="note muted">
+          {node.Status === 'down'
+            ? "Cube can't reach this node, so it doesn't know what still runs there."
+            : 'No instances are running on this node.'}
+        </p>
       {/if}
       {#if hidden > 0 && denial('read')}
         <p class="note muted">{plural(hidden, 'instance')} in other namespaces</p>
