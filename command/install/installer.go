@@ -42,7 +42,7 @@ func (in *Installer) Plan(ctx context.Context) error {
 			in.Session.LogStep(false, "%s: %s", m.label(), fmt.Sprintf(format, args...))
 		}
 		var err error
-		m.session, err = openSession(m.Destination, lockedWriter{&in.output, in.Session.Stderr}, in.Password)
+		m.session, err = openSession(ctx, m.Destination, lockedWriter{&in.output, in.Session.Stderr}, in.Password)
 		if err != nil {
 			return fmt.Errorf("%s: %w", m.label(), err)
 		}

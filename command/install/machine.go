@@ -136,7 +136,7 @@ func (m *Machine) ask(ctx context.Context, command string, input []byte, answer 
 func (m *Machine) findAddresses(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	resolved, _ := net.DefaultResolver.LookupIP(ctx, "ip4", hostOf(ctx, m.Destination)) // Only a jump host may know it.
+	resolved, _ := net.DefaultResolver.LookupIP(ctx, "ip4", m.session.host) // Only a jump host may know it.
 	var all []string
 	if len(resolved) > 0 && !resolved[0].IsLoopback() {
 		all = append(all, resolved[0].String())

@@ -4,7 +4,7 @@ export LC_ALL=C PATH="$PATH:/usr/local/bin:/usr/sbin:/sbin" DEBIAN_FRONTEND=noni
 export NEEDRESTART_SUSPEND=1 # Ubuntu would restart other services, such as Docker.
 umask 022
 began=$(date +%s)
-dir=$(mktemp -d /var/cache/cube-install.XXXXXX) || exit
+dir=$(mktemp -d /usr/lib/cube-install.XXXXXX) || exit # The new program runs here. /var, /tmp and /run may be noexec.
 export XDG_CONFIG_HOME="$dir" # Root's own logins must not decide which cluster is asked.
 trap 'stop_listening; rm -rf "$dir"' EXIT
 trap exit HUP INT PIPE TERM
@@ -52,8 +52,12 @@ stop_listening() { rm -f "$dir/listening"; }
 
 # unless_locked runs apt or dpkg. It exits with 75 if another program is installing packages.
 unless_locked() {
+	# dpkg runs the scripts of packages from its database. Other processes keep seeing that as noexec.
+	if findmnt --target /var/lib/dpkg --noheadings --output VFS-OPTIONS | grep -q noexec; then
+		set -- unshare --mount sh -ec 'mount --bind $0 $0; mount -o remount,bind,exec $0; exec "$@"' /var/lib/dpkg "$@"
+	fi
 	"$@" >"$dir/log" 2>&1 && return
-	grep -qE 'Could not get lock|Unable to (acquire|lock)|locked by another' "$dir/log" && exit 75
+	grep -qE 'Could not get lock|Unable to (acquire|lock)| locked by ' "$dir/log" && exit 75
 	# If a script of Cube's package has failed, its own lines say why. dpkg's don't.
 	grep -E '^(cube: |Error )' "$dir/log" >&2 || cat "$dir/log" >&2
 	return 1

@@ -38,15 +38,19 @@ type session struct {
 	ssh *exec.Cmd
 	in  io.WriteCloser
 	out *bufio.Reader
+
+	host string // the name that ssh uses for the destination, which may be an alias; "" if ssh can't say
 }
 
 // PasswordFunc returns the password for sudo. It is called again after a wrong one.
 type PasswordFunc func(destination string) (string, error)
 
 // openSession connects. ssh asks its own questions on the terminal, and writes its errors to stderr.
-func openSession(destination string, stderr io.Writer, password PasswordFunc) (_ *session, err error) {
-	s := &session{ssh: exec.Command("ssh", "-T", "-o", "ConnectTimeout=30", "-o", "ServerAliveInterval=15", "--",
-		destination, bootstrap)}
+func openSession(ctx context.Context, destination string, stderr io.Writer,
+	password PasswordFunc) (_ *session, err error) {
+	config := readSSHConfig(ctx, destination)
+	s := &session{ssh: exec.Command("ssh", append(config.options(), "--", destination, bootstrap)...),
+		host: config["hostname"]}
 	s.ssh.Stderr = stderr
 	s.ssh.WaitDelay = time.Second // A proxy command may outlive ssh, and keep its output open.
 	s.in, err = s.ssh.StdinPipe()
@@ -148,13 +152,33 @@ func (s *session) close() {
 	_ = s.ssh.Wait() // The requests have reported any failure.
 }
 
-// hostOf returns the host name that ssh uses for a destination, which may be an alias. It returns "" if ssh can't say.
-func hostOf(ctx context.Context, destination string) string {
-	config, _ := exec.CommandContext(ctx, "ssh", "-G", "--", destination).Output()
-	for line := range strings.Lines(string(config)) {
-		if host, ok := strings.CutPrefix(line, "hostname "); ok {
-			return strings.TrimSpace(host)
+// sshConfig has the settings that ssh would use for a destination. Their names are in lower case.
+type sshConfig map[string]string
+
+// readSSHConfig returns no settings if ssh fails. The connection then shows why.
+func readSSHConfig(ctx context.Context, destination string) sshConfig {
+	out, _ := exec.CommandContext(ctx, "ssh", "-G", "--", destination).Output()
+	config := sshConfig{}
+	for line := range strings.Lines(string(out)) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
+		config[name] = value
+	}
+	return config
+}
+
+// options returns the arguments that make ssh run a command, whatever the user has set up for logins and tunnels.
+func (c sshConfig) options() []string {
+	args := []string{"-T", "-o", "ConnectTimeout=30", "-o", "ServerAliveInterval=15"}
+	for _, option := range []string{
+		"RemoteCommand=none", "SessionType=default", "StdinNull=no", "ForkAfterAuthentication=no",
+		"PermitLocalCommand=no",
+		"ExitOnForwardFailure=no", // Another connection may have the port. The forwardings stay, as apt may need one.
+	} {
+		// An older ssh refuses an option that it doesn't list. IgnoreUnknown would replace the user's own.
+		name, _, _ := strings.Cut(option, "=")
+		if c[strings.ToLower(name)] != "" {
+			args = append(args, "-o", option)
 		}
 	}
-	return ""
+	return args
 }

@@ -76,7 +76,7 @@ func TestInstall(t *testing.T) {
 		t.Errorf("an invitation was in a command line:\n%s", said)
 	}
 	for _, m := range []*rentedMachine{in.m1, in.m2, in.m3} {
-		if left := m.sh(t, "ls /var/cache"); strings.Contains(left, "cube") {
+		if left := m.sh(t, "ls /usr/lib"); strings.Contains(left, "cube") {
 			t.Errorf("%s still has temporary files:\n%s", m.name, left)
 		}
 	}
