@@ -45,8 +45,6 @@ require (
 	github.com/jackc/pgx/v5 v5.14.1
 	github.com/klauspost/compress v1.21.1
 	github.com/letsencrypt/pebble/v2 v2.10.3
-	github.com/libdns/cloudflare v0.2.2
-	github.com/libdns/libdns v1.1.1
 	// Version 1.11 waits forever for the end of a reply that conntrack flags as multipart but never terminates.
 	github.com/mdlayher/netlink v1.7.3-0.20250113171957-fbb4dce95f42
 	github.com/mholt/acmez/v3 v3.2.0

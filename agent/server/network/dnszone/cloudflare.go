@@ -11,9 +11,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/libdns/cloudflare"
-	"github.com/libdns/libdns"
 )
 
 const (
@@ -22,9 +19,12 @@ const (
 	automaticTTL   = 1 // stands for five minutes; proxied records can't have another one
 )
 
-// cloudflareEditor is an Editor for Cloudflare. It reads records and adds addresses itself, because the library only
-// reads whole zones and drops the proxy flag. Without that flag, a record would reveal the address behind the proxy.
-type cloudflareEditor struct{ library *cloudflare.Provider }
+// cloudflareEditor is an Editor for Cloudflare. libdns won't serve: it only reads whole zones, ignores errors when it
+// deletes, and drops the proxy flag. Without that flag, a record would reveal the address behind the proxy.
+type cloudflareEditor struct {
+	token  string
+	client *http.Client
+}
 
 type cloudflareRecord struct {
 	ID      string `json:"id,omitempty"`
@@ -48,6 +48,14 @@ func (c cloudflareRecord) record() Record {
 	return r
 }
 
+// is reports whether c has the type and value of r. An IPv6 address has several spellings.
+func (c cloudflareRecord) is(r Record) bool {
+	if r.Address().IsValid() {
+		return c.record().Address() == r.Address()
+	}
+	return c.Type == r.Type && c.record().Value == r.Value
+}
+
 func (e cloudflareEditor) Records(ctx context.Context, zone, name string) (records []Record, _ error) {
 	_, found, err := e.list(ctx, zone, name)
 	for _, c := range found {
@@ -58,49 +66,51 @@ func (e cloudflareEditor) Records(ctx context.Context, zone, name string) (recor
 	return records, err
 }
 
-func (e cloudflareEditor) Add(ctx context.Context, zone string, records ...Record) (err error) {
+func (e cloudflareEditor) Add(ctx context.Context, zone string, records ...Record) error {
 	for _, r := range records {
-		if r.Type == "TXT" {
-			_, err = e.library.AppendRecords(ctx, zone, forLibrary(zone, r))
-		} else {
-			err = e.addAddress(ctx, zone, r)
-		}
-		if err != nil {
+		if err := e.add(ctx, zone, r); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (e cloudflareEditor) Delete(ctx context.Context, zone string, records ...Record) error {
-	_, err := e.library.DeleteRecords(ctx, zone, forLibrary(zone, records...))
-	return err
-}
-
-func forLibrary(zone string, records ...Record) (out []libdns.Record) {
-	for _, r := range records {
-		out = append(out, libdns.RR{Name: libdns.RelativeName(r.Name+".", zone), Type: r.Type, Data: r.Value,
-			TTL: r.TTL})
-	}
-	return out
-}
-
-// addAddress makes the record proxied if any record of its name is.
-func (e cloudflareEditor) addAddress(ctx context.Context, zone string, r Record) error {
+// add makes an address proxied if any record of its name is.
+func (e cloudflareEditor) add(ctx context.Context, zone string, r Record) error {
 	path, others, err := e.list(ctx, zone, r.Name)
 	if err != nil {
 		return err
 	}
 	wanted := cloudflareRecord{Name: r.Name, Type: r.Type, Content: r.Value, TTL: int(r.TTL.Seconds())}
-	if slices.ContainsFunc(others, func(c cloudflareRecord) bool { return c.Proxied }) {
+	if r.Type == "TXT" {
+		wanted.Content = `"` + r.Value + `"`
+	} else if slices.ContainsFunc(others, func(c cloudflareRecord) bool { return c.Proxied }) {
 		wanted.Proxied, wanted.TTL = true, automaticTTL
 	}
 	for _, c := range others {
-		if c.record().Address() == r.Address() {
+		if c.is(r) {
 			return e.call(ctx, http.MethodPatch, path+"/"+c.ID, &wanted, nil)
 		}
 	}
 	return e.call(ctx, http.MethodPost, path, &wanted, nil)
+}
+
+func (e cloudflareEditor) Delete(ctx context.Context, zone string, records ...Record) error {
+	for _, r := range records {
+		path, found, err := e.list(ctx, zone, r.Name)
+		if err != nil {
+			return err
+		}
+		for _, c := range found {
+			if !c.is(r) {
+				continue
+			}
+			if err := e.call(ctx, http.MethodDelete, path+"/"+c.ID, nil, nil); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // list returns the path of the zone's records, and those that have the name.
@@ -129,9 +139,9 @@ func (e cloudflareEditor) call(ctx context.Context, method, path string, in *clo
 	if err != nil {
 		return err
 	}
-	request.Header.Set("Authorization", "Bearer "+e.library.APIToken)
+	request.Header.Set("Authorization", "Bearer "+e.token)
 	request.Header.Set("Content-Type", "application/json")
-	response, err := e.library.HTTPClient.Do(request)
+	response, err := e.client.Do(request)
 	if err != nil {
 		return err
 	}

@@ -13,8 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/libdns/cloudflare"
-
 	"cube/api"
 )
 
@@ -112,6 +110,6 @@ func (p *Provider) Open() (*Client, error) {
 	if strings.ContainsAny(text, " \t\r\n=\"") {
 		return nil, errors.New("token must be only the API token")
 	}
-	provider := &cloudflare.Provider{APIToken: text, HTTPClient: &http.Client{Timeout: requestTimeout}}
-	return &Client{Editor: cloudflareEditor{provider}, MinTTL: time.Minute, Settle: 10 * time.Second}, nil
+	editor := cloudflareEditor{token: text, client: &http.Client{Timeout: requestTimeout}}
+	return &Client{Editor: editor, MinTTL: time.Minute, Settle: 10 * time.Second}, nil
 }
