@@ -95,14 +95,17 @@ func submission(job string) fsm.Body {
 	return &fsm.RegisterJobs{Jobs: []*api.Job{j}}
 }
 
+// Discord means milliseconds, so only a repeated Retry-After counts in full.
 func TestRetryAfterDelaysTheNextAttempt(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		l := startLeader(t, api.Webhook{Name: "ops", URL: "http://10.0.0.2/busy",
 			On: api.NotifyEvents()})
 		l.submit(t, "first")
-		synctest.Sleep(150 * time.Second)
-		if len(l.received) != 2 {
-			t.Errorf("got %d attempts in 150 seconds, want 2", len(l.received))
+		for i, wait := range []time.Duration{5 * time.Second, 10 * time.Second, 100 * time.Second} {
+			synctest.Sleep(wait)
+			if len(l.received) != i+1 {
+				t.Fatalf("got %d attempts after another %s, want %d", len(l.received), wait, i+1)
+			}
 		}
 	})
 }

@@ -17,6 +17,9 @@ import (
 const (
 	firstRetry = time.Second
 	maxRetry   = 5 * time.Minute // A receiver that times out after accepting a message gets at most 12 copies an hour.
+	// maxFirstWait limits the first Retry-After for a message. The URLs that Discord hands out select an old version of
+	// its API, which gives that in milliseconds. A receiver that means seconds can ask again.
+	maxFirstWait = 10 * time.Second
 	// commitLag is how many notifications a receiver may skip before its cursor is committed. A new leader can cheaply
 	// skip them again, but the stored cursor must stay well within fsm.MaxNotifications.
 	commitLag = 100
@@ -66,6 +69,9 @@ func (r *receiver) run(ctx context.Context) error {
 			err := r.deliver(ctx, next.body)
 			if err != nil && !errors.Is(err, errDiscarded) {
 				throttled, _ := errors.AsType[throttledError](err)
+				if delay == firstRetry {
+					throttled.wait = min(throttled.wait, maxFirstWait)
+				}
 				signal.Wait(ctx, recovered, time.Now().Add(max(delay, throttled.wait)))
 				delay = backoff.Next(firstRetry, maxRetry, delay)
 				continue
