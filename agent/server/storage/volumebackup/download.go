@@ -52,7 +52,9 @@ func (m *manifest) dump(ctx context.Context, path string, to func(context.Contex
 	if err != nil {
 		return err
 	}
-	return m.repository.run(ctx, backup.ReadOnly, func(p restic.Repository, ctx context.Context) error {
+	repository := m.repository
+	repository.Store = backup.WithReadAhead(repository.Store)
+	return repository.run(ctx, backup.ReadOnly, func(p restic.Repository, ctx context.Context) error {
 		return log.addTo(ctx, to(ctx), func(w io.Writer) error { return p.Dump(ctx, m.ID, m.pathOf(path), w) })
 	})
 }
