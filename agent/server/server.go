@@ -166,8 +166,7 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 	s.Backups = backup.New(s.Replica, s.Keyring, s.Audit, s.Snapshots, s.Images, c.DataDir, c.Logger)
 	s.Backups.WrapStore = c.Faults.WrapStore
 	s.Images.FallBackTo(s.Backups.FindLayer)
-	s.VolumeBackups = volumebackup.New(s.Replica, s.Keyring, s.Audit, s.Dispatcher, s.Backups,
-		c.Logger)
+	s.VolumeBackups = volumebackup.New(s.Replica, s.Keyring, s.Audit, s.Dispatcher, s.Backups, c.DataDir, c.Logger)
 	s.VolumeBackups.Restic = c.Faults.Restic
 	s.Nodes = nodes.New(s.Replica, s.Roster, s.Dispatcher, s.Membership)
 	s.Autoscale = autoscale.New(s.Replica, s.Dispatcher, c.Logger)

@@ -82,13 +82,21 @@ func (r Repository) open(ctx context.Context, dir *directory, operation func(con
 				return err
 			}
 		}
-		s.temp, err = os.MkdirTemp(r.TempDir, "cube-restic-")
+		s.temp, err = r.makeTemp()
 		if err != nil {
 			return fmt.Errorf("failed to create a temporary directory for restic: %w", err)
 		}
 		defer os.RemoveAll(s.temp)
 		return operation(ctx, s)
 	})
+}
+
+func (r Repository) makeTemp() (string, error) {
+	parent := cmp.Or(r.TempDir, os.TempDir())
+	if err := os.MkdirAll(parent, 0o700); err != nil {
+		return "", err
+	}
+	return os.MkdirTemp(parent, "cube-restic-")
 }
 
 // command is one run of the program. Only args is required.

@@ -109,7 +109,8 @@ func (r repository) serve(ctx context.Context, access backup.Access,
 func (r repository) run(ctx context.Context, access backup.Access,
 	command func(restic.Repository, context.Context) error) error {
 	_, err := r.serve(ctx, access, func(ctx context.Context, h http.Handler) error {
-		if err := command(restic.Repository{Handler: h, Password: r.password(), Twin: r.twin}, ctx); err != nil {
+		repository := restic.Repository{Handler: h, Password: r.password(), TempDir: r.tempDir, Twin: r.twin}
+		if err := command(repository, ctx); err != nil {
 			return failure("%w", err) // The handler tells restic nothing about the store.
 		}
 		return nil

@@ -17,6 +17,8 @@ package volumebackup
 import (
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 
@@ -50,6 +52,7 @@ type Service struct {
 	audit      *audit.Service
 	dispatcher *dispatcher.Service
 	backups    *backup.Service
+	tempDir    string
 	logger     hclog.Logger
 
 	volumes      share.Pool // one backup or check at a time for each lineage
@@ -66,11 +69,15 @@ type Service struct {
 	logPools   sync.Map // *share.ByRoot by store
 }
 
-// New returns the service.
+// New returns the service, and deletes the temporary files that a crash has left in the server's data directory.
 func New(r *replica.Replica, keyring *keyring.Service, audit *audit.Service, dispatcher *dispatcher.Service,
-	backups *backup.Service, logger hclog.Logger) *Service {
+	backups *backup.Service, dataDir string, logger hclog.Logger) *Service {
+	tempDir := filepath.Join(dataDir, "restic") // /tmp may be in memory, and restic's cache grows with the repository.
+	if err := os.RemoveAll(tempDir); err != nil {
+		logger.Warn("failed to delete restic's temporary files", "error", err)
+	}
 	return &Service{replica: r, keyring: keyring, audit: audit, dispatcher: dispatcher, backups: backups,
-		logger: logger.Named("backup"), suspects: make(chan *manifest, maxSuspects)}
+		tempDir: tempDir, logger: logger.Named("backup"), suspects: make(chan *manifest, maxSuspects)}
 }
 
 // Lead runs the backups, checks and rehearsals when they are due.
@@ -105,7 +112,8 @@ func (s *Service) begin(ctx context.Context) (_ context.Context, stores []store,
 	leads := func(ctx context.Context) error { return s.replica.VerifyLeadership(ctx, l) }
 	for i, t := range s.backups.Targets() {
 		stores = append(stores, store{Store: t.Store, to: t.To, alias: fmt.Sprint("store ", i+1), key: key,
-			ancestry: s.replica.Snapshot().Ancestry(), leads: leads, leadership: l.Context(), twin: s.Restic})
+			ancestry: s.replica.Snapshot().Ancestry(), leads: leads, leadership: l.Context(), tempDir: s.tempDir,
+			twin: s.Restic})
 	}
 	if len(stores) == 0 {
 		return nil, nil, nil, s.noStore()

@@ -45,6 +45,7 @@ type store struct {
 	ancestry   api.Ancestry                // of this cluster
 	leads      func(context.Context) error // fails once another server may be writing to the store
 	leadership context.Context             // for cleaning up after a caller who has left
+	tempDir    string                      // see restic.Repository
 	twin       restic.Twin
 }
 
