@@ -20,6 +20,7 @@ import (
 
 	"cube/agent/server/storage/backup"
 	"cube/api"
+	"cube/client/storage/volumetar"
 	"cube/internal/lib/restic"
 	"cube/internal/model"
 	"cube/internal/protocol/rpc"
@@ -103,6 +104,30 @@ func TestBackupWithRestic(t *testing.T) {
 	}
 	wantError(t, s.Restore(s.order, fill), "damaged")
 	s.want("a=two b=old lost+found=")
+}
+
+// A restic that leaves the label out doesn't try to remove it either, which SELinux would refuse.
+func TestRestoreLeavesSELinuxLabelsAloneIfResticCan(t *testing.T) {
+	help, err := exec.Command("restic", "restore", "--help").Output()
+	noError(t, err)
+	if !bytes.Contains(help, []byte("--exclude-xattr")) {
+		t.Skip("this needs restic 0.18 or later")
+	}
+	ctx, from, to := t.Context(), t.TempDir(), t.TempDir()
+	handler := backup.RepositoryHandler(backup.NewDirectory(t.TempDir()), "r", backup.FullAccess)
+	b := Backup{Store: New(t.TempDir(), nil, nil), Progress: func(api.VolumeBackupProgress) {},
+		Repository: restic.Repository{Password: "secret", Handler: handler}}
+	b.Order.Policy.NoPause = true
+	const label = "system_u:object_r:etc_t:s0"
+	noError(t, b.Repository.Init(ctx), os.WriteFile(from+"/a", []byte("a"), 0o600),
+		unix.Setxattr(from+"/a", volumetar.SELinuxLabel, []byte(label), 0))
+	result, err := b.Files(ctx, from, nil)
+	noError(t, err)
+	noError(t, b.Repository.Restore(ctx, result.Snapshot, to, func(int64) {}))
+	got := make([]byte, len(label))
+	if _, err := unix.Getxattr(to+"/a", volumetar.SELinuxLabel, got); err == nil && string(got) == label {
+		t.Error("the file has the label from its backup")
+	}
 }
 
 func TestRestoreKeepsFilesSparseIfResticCan(t *testing.T) {

@@ -136,6 +136,10 @@ func (r Repository) Restore(ctx context.Context, snapshot, dir string, progress 
 		if strings.Contains(help.String(), "--sparse") {
 			args = append(args, "--sparse")
 		}
+		// restic would try to remove the label that SELinux gives each new file, and SELinux refuses that.
+		if strings.Contains(help.String(), "--exclude-xattr") {
+			args = append(args, "--exclude-xattr=security.selinux")
+		}
 		var watching sync.WaitGroup
 		defer watching.Wait()
 		ctx, cancel := context.WithCancelCause(ctx)
