@@ -41,6 +41,9 @@ type Token struct {
 
 	// Matched is set after single sign-on. It lists the subjects of the grants whose claims the holder had then.
 	Matched []string `json:",omitempty"`
+	// Unverified has the names by address, such as "work:alice@example.com", that the holder has given their provider.
+	// Anybody may have entered those, so they only serve to recognize the token and to revoke it.
+	Unverified []string `json:",omitempty"`
 }
 
 // ServiceTokenPrefix begins the subject of a service token.

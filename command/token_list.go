@@ -38,9 +38,17 @@ func printTokens(s *cli.Session, f cli.Format, tokens []api.Token) {
 		if f.Verbose {
 			expires = token.Expires.Format(time.RFC3339)
 		}
-		t.Add(f.ID(token.ID), token.Name, string(token.Kind), token.CreatedBy, expires, tokenRoles(token))
+		t.Add(f.ID(token.ID), tokenName(token), string(token.Kind), token.CreatedBy, expires, tokenRoles(token))
 	}
 	s.PrintTable(f, t)
+}
+
+// tokenName also has the addresses that the holder's provider hasn't verified.
+func tokenName(t api.Token) string {
+	if len(t.Unverified) == 0 {
+		return t.Name
+	}
+	return fmt.Sprintf("%s (unverified: %s)", t.Name, strings.Join(t.Unverified, ", "))
 }
 
 // tokenRoles lists the roles that a token grants.

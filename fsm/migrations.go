@@ -22,5 +22,6 @@ var migrations = stored.Format{
 		stored.Added[api.VolumeRequest]("NoBackup"),
 		stored.Added[BackedUpVolume]("Database"),
 		stored.AddedOptional[api.Update]("NoRevert"),
+		stored.AddedOptional[api.Token]("Unverified"),
 	},
 }

@@ -14,6 +14,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -405,6 +406,38 @@ func TestSSORemovesAMemberOfAGroup(t *testing.T) {
 		leader.Configure(api.Settings{OIDC: providersAt(issuerURL)})
 		i.wantSignedIn("removed while the provider was", alice, false)
 		i.wantSignedIn("another member", bob, true)
+	})
+}
+
+// Microsoft Entra ID never sends email_verified.
+func TestSSORemovesAPersonByAnUnverifiedAddress(t *testing.T) {
+	withIssuer(t, func(t *testing.T, i *issuer) {
+		i.grant("work:groups=dev", api.RoleViewer)
+		i.grant("work:carol@example.com", api.RoleAdmin)
+		root := LeaderOf(i.servers...).As("root")
+		impostor, err := i.finish(i.visit(idClaims{"sub": "x", "email": "carol@example.com", "groups": "dev"}))
+		other := i.as(i.issued(impostor, err))
+		if len(impostor.Grants) != 1 || impostor.Name != "work:sub=x" {
+			t.Errorf("an unverified address has got %+v", impostor.Token)
+		}
+		root.Expect(200, `"Unverified":["work:carol@example.com"]`, "GET /v1/access/tokens", nil)
+
+		c := idClaims{"sub": "y", "email": "Alice@Example.com", "preferred_username": "al@example.com", "groups": "dev"}
+		for _, who := range []string{"work:alice@example.com", "work:al@example.com"} {
+			alice := i.as(i.issued(i.finish(i.visit(c))))
+			root.Expect(200, "work:sub=y", "POST /v1/access/grants/revoke", api.RevokeRequest{Who: who})
+			i.wantSignedIn(who, alice, false)
+		}
+
+		alice := i.as(i.issued(i.finish(i.visit(c))))
+		browser := i.as(i.issued(i.as(i.codeFor(alice)).SignIn(t.Context(), api.WriteMeta{})))
+		tokens, _, err := LeaderOf(i.servers...).API().ListTokens(t.Context(), api.Query{Prefix: "work:sub=y"})
+		if err != nil || len(tokens) != 2 || !slices.Equal(tokens[0].Unverified, tokens[1].Unverified) {
+			t.Errorf("got %+v, %v", tokens, err)
+		}
+		root.Expect(200, "", "POST /v1/access/tokens/work:alice@example.com/revoke", nil)
+		i.wantSignedIn("her browser", browser, false)
+		i.wantSignedIn("another member", other, true)
 	})
 }
 

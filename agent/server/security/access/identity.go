@@ -14,6 +14,7 @@ import (
 type Identity struct {
 	Name, Subject string   // see api.Caller
 	Matched       []string // see api.Token; must not be empty
+	Unverified    []string // see api.Token
 }
 
 // CheckClaimsWith sets the function that can refuse the grantee of a grant. Call it before the server runs.
@@ -34,6 +35,7 @@ func (s *Service) IssueTo(ctx context.Context, id Identity, kind api.TokenKind, 
 	t := s.newToken(kind, id.Name, secret, lifetime, w)
 	t.ActsAs = id.Subject
 	t.Matched = id.Matched
+	t.Unverified = id.Unverified
 	return s.issueToken(ctx, &fsm.IssueToken{Token: t}, secret, w)
 }
 
@@ -68,7 +70,8 @@ func (s *Service) signOnSubjects(who string) (own, held []string) {
 		own = append(own, provider.HolderSubject(claim.Value))
 	}
 	for _, t := range snapshot.Tokens(s.replica.Time()) {
-		if t.Name == person.String() && !slices.Contains(own, t.Subject()) {
+		named := t.Name == person.String() || slices.Contains(t.Unverified, person.String())
+		if named && !slices.Contains(own, t.Subject()) {
 			own = append(own, t.Subject())
 		}
 	}

@@ -95,6 +95,7 @@ func (s *Service) CreateCode(ctx context.Context, r api.CodeRequest, w api.Write
 	code.Parent = caller.TokenID
 	parent, _ := s.replica.Snapshot().Token(code.Parent, code.CreatedAt)
 	code.Matched = parent.Matched
+	code.Unverified = parent.Unverified
 	return s.issueToken(ctx, &fsm.IssueToken{Token: code}, secret, w)
 }
 
@@ -116,6 +117,7 @@ func (s *Service) SignIn(ctx context.Context, w api.WriteMeta) (*api.IssuedToken
 	t.Owner = code.Owner
 	t.Parent = code.Parent
 	t.Matched = code.Matched
+	t.Unverified = code.Unverified
 	if parent, ok := snapshot.Token(code.Parent, t.CreatedAt); ok && parent.Expires.Before(t.Expires) {
 		t.Expires = parent.Expires
 	}

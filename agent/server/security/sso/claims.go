@@ -13,7 +13,7 @@ import (
 // claims is the content of an ID token.
 type claims map[string]any
 
-// unverifiedEmail takes the place of an address that the provider doesn't vouch for. It matches nothing.
+// unverifiedEmail takes the place of an address that the provider doesn't vouch for. It matches no grant.
 type unverifiedEmail string
 
 // readClaims does not verify the token. The result is empty if the token is malformed.
@@ -90,6 +90,23 @@ func (p Provider) nameOf(c claims) string {
 		set, _ = c.pick(p.Name, "sub")
 	}
 	return set.String()
+}
+
+// unverifiedNamesOf returns what an administrator may call a person who has no verified address. Microsoft Entra ID
+// verifies none, and only has a preferred_username for an account without a mailbox.
+func (p Provider) unverifiedNamesOf(c claims) (names []string) {
+	if p.forPipelines() || c.text("email") != "" {
+		return nil
+	}
+	email, _ := c["email"].(unverifiedEmail)
+	for _, address := range []string{string(email), c.text("preferred_username")} {
+		claim := api.Claim{Name: "email", Value: api.CanonicalEmail(address)}
+		name := api.ClaimSet{Provider: p.Name, Claims: []api.Claim{claim}}.String()
+		if isFullAddress(address) && len(name) <= maxName {
+			names = append(names, name)
+		}
+	}
+	return slices.Compact(names)
 }
 
 // noGrantError tells the holder which grant to ask for. It only quotes their own claims, because any stranger with a

@@ -151,7 +151,7 @@ func (s *Service) issue(ctx context.Context, p Provider, c claims, kind api.Toke
 		return nil, api.Errorf(api.CodeUnauthenticated, "the ID token has no subject")
 	}
 	matched, suspended := s.matchingSubjects(p, c)
-	id := access.Identity{Name: brief.Text(p.nameOf(c), maxName), Matched: matched,
+	id := access.Identity{Name: brief.Text(p.nameOf(c), maxName), Matched: matched, Unverified: p.unverifiedNamesOf(c),
 		Subject: api.OIDCProvider(p).HolderSubject(c.text("sub"))}
 	if len(matched) == 0 && suspended != "" {
 		return nil, api.Errorf(api.CodeForbidden, "the grant for %s was made when provider %q had another issuer or purpose", suspended, p.Name).
