@@ -41,7 +41,7 @@ func newNode(t *testing.T, address string, r Redirect) *node {
 		{Hosts: hosts, Ports: []driver.HostPort{{Number: 20002}, {Number: 20003, Public: true}}},
 	}
 	netnstest.Sh(t, `ip link add cube0 up address 02:00:00:00:00:01 type bridge mcast_snooping 0
-		echo 0 | tee /proc/sys/net/bridge/bridge-nf-call-ip*tables
+		[ ! -e /proc/sys/net/bridge ] || echo 0 | tee /proc/sys/net/bridge/bridge-nf-call-ip*tables
 		ip address add 10.82.0.1/22 dev cube0; ip address add fd63:7562:6500::10.82.0.1/118 dev cube0 nodad
 		echo 1 >/proc/sys/net/ipv4/ip_forward; ip address add fd00:ec2::254 dev lo`)
 	container := func(link string, m driver.Member) *netnstest.Peer {

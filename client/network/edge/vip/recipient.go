@@ -26,17 +26,21 @@ func recipientOf(id api.ID) []byte {
 
 // recipientSets returns all host ports, and the same with their instances.
 func recipientSets(members []driver.Member) (ports, recipients *set) {
-	priority := field{nftables.TypeClassID, func(register uint32) expr.Any {
-		return &expr.Meta{Key: expr.MetaKeyPRIORITY, Register: register}
+	mark := field{nftables.TypeMark, func(register uint32) expr.Any {
+		return &expr.Meta{Key: expr.MetaKeyMARK, Register: register}
 	}}
 	ports = ip4.newSet("ports", ip4.destination(), protocolField(), portField())
-	recipients = ip4.newSet("recipients", ip4.destination(), protocolField(), portField(), priority)
+	recipients = ip4.newSet("recipients", ip4.destination(), protocolField(), portField(), mark)
 	for _, m := range members {
+		id := recipientOf(m.Key.Allocation)
+		// If a recent nft loads a saved rule set, it converts the mark to the machine's byte order.
+		converted := native(binary.BigEndian.Uint32(id))
 		for _, p := range m.Ports {
 			for _, host := range m.Hosts {
 				if host.Is4() {
 					ports.add(host.AsSlice(), protocolOf(p), portBytes(p.Number))
-					recipients.add(host.AsSlice(), protocolOf(p), portBytes(p.Number), recipientOf(m.Key.Allocation))
+					recipients.add(host.AsSlice(), protocolOf(p), portBytes(p.Number), id)
+					recipients.add(host.AsSlice(), protocolOf(p), portBytes(p.Number), converted)
 				}
 			}
 		}
@@ -55,15 +59,16 @@ func checkRecipient() rule {
 		equals(ipHeader(20, 4), recipientHeader()...).and(&expr.Verdict{Kind: expr.VerdictJump, Chain: recipientChain})
 }
 
-// recipientRules copy the recipient's ID into the packet's priority, look it up, and then clear the priority. The
-// lookup can't use the header's raw bytes as its key. nft couldn't load a saved rule set with such a key, and the
-// machine would boot without its firewall.
+// recipientRules copy the recipient's ID into the packet's mark, look it up, and then clear the mark. nft couldn't load
+// a saved rule set that uses the header's raw bytes as a key, or copies them elsewhere, and the machine would boot
+// without its firewall. Only the packets for the block's own ports lose an earlier mark.
 func recipientRules() []rule {
 	ports, recipients := recipientSets(nil)
-	setPriority := &expr.Meta{Key: expr.MetaKeyPRIORITY, SourceRegister: true, Register: 1}
+	setMark := &expr.Meta{Key: expr.MetaKeyMARK, SourceRegister: true, Register: 1}
 	return []rule{
-		{ipHeader(24, 4), setPriority},
-		rule{}.listed(ports).listed(recipients).negated().goTo(answerChain),
-		{&expr.Immediate{Register: 1, Data: native(0)}, setPriority},
+		rule{}.listed(ports).negated().and(&expr.Verdict{Kind: expr.VerdictReturn}),
+		{ipHeader(24, 4), setMark},
+		rule{}.listed(recipients).negated().goTo(answerChain),
+		{&expr.Immediate{Register: 1, Data: native(0)}, setMark},
 	}
 }

@@ -53,6 +53,11 @@ func TestOldEntriesFailWithoutATunnel(t *testing.T) {
 	}
 	check(t, call(model.Endpoint{ID: owner}))
 
+	other.Close()
+	saved := t.TempDir() + "/rules"
+	n.sh(n.lan, "(echo flush ruleset; nft list ruleset) >"+saved+"; nft -f "+saved)
+	check(t, call(model.Endpoint{ID: owner}))
+
 	// Some clouds drop packets with options.
 	n.sh(n.lan, `nft 'add table ip router; add chain ip router in { type filter hook prerouting priority -300; }
 		add rule ip router in ip hdrlength gt 5 drop'`)
