@@ -59,6 +59,7 @@
             <th scope="row">
               {token.Name}
               {#if token.ID === access.caller?.TokenID}<span class="tag">this browser</span>{/if}
+              {#if token.Unverified}<div class="note">unverified: {token.Unverified.join(', ')}</div>{/if}
               <div class="note"><code>{shortID(token.ID)}</code></div>
             </th>
             <td>{token.Kind}</td>
