@@ -106,38 +106,15 @@ func TestBackupWithRestic(t *testing.T) {
 	s.want("a=two b=old lost+found=")
 }
 
-// A restic that leaves the label out doesn't try to remove it either, which SELinux would refuse.
-func TestRestoreLeavesSELinuxLabelsAloneIfResticCan(t *testing.T) {
-	help, err := exec.Command("restic", "restore", "--help").Output()
-	noError(t, err)
-	if !bytes.Contains(help, []byte("--exclude-xattr")) {
-		t.Skip("this needs restic 0.18 or later")
-	}
+func TestRestoreUsesTheOptionsOfNewerRestic(t *testing.T) {
+	const size, label = 32 << 20, "system_u:object_r:etc_t:s0"
 	ctx, from, to := t.Context(), t.TempDir(), t.TempDir()
 	handler := backup.RepositoryHandler(backup.NewDirectory(t.TempDir()), "r", backup.FullAccess)
 	b := Backup{Store: New(t.TempDir(), nil, nil), Progress: func(api.VolumeBackupProgress) {},
 		Repository: restic.Repository{Password: "secret", Handler: handler}}
 	b.Order.Policy.NoPause = true
-	const label = "system_u:object_r:etc_t:s0"
-	noError(t, b.Repository.Init(ctx), os.WriteFile(from+"/a", []byte("a"), 0o600),
-		unix.Setxattr(from+"/a", volumetar.SELinuxLabel, []byte(label), 0))
-	result, err := b.Files(ctx, from, nil)
-	noError(t, err)
-	noError(t, b.Repository.Restore(ctx, result.Snapshot, to, func(int64) {}))
-	got := make([]byte, len(label))
-	if _, err := unix.Getxattr(to+"/a", volumetar.SELinuxLabel, got); err == nil && string(got) == label {
-		t.Error("the file has the label from its backup")
-	}
-}
-
-func TestRestoreKeepsFilesSparseIfResticCan(t *testing.T) {
-	const size = 32 << 20
-	ctx, from, to := t.Context(), t.TempDir(), t.TempDir()
-	handler := backup.RepositoryHandler(backup.NewDirectory(t.TempDir()), "r", backup.FullAccess)
-	b := Backup{Store: New(t.TempDir(), nil, nil), Progress: func(api.VolumeBackupProgress) {},
-		Repository: restic.Repository{Password: "secret", Handler: handler}}
-	b.Order.Policy.NoPause = true
-	noError(t, b.Repository.Init(ctx), os.WriteFile(from+"/disk", []byte("a"), 0o600), os.Truncate(from+"/disk", size))
+	noError(t, b.Repository.Init(ctx), os.WriteFile(from+"/disk", []byte("a"), 0o600), os.Truncate(from+"/disk", size),
+		unix.Setxattr(from+"/disk", volumetar.SELinuxLabel, []byte(label), 0))
 	result, err := b.Files(ctx, from, nil)
 	noError(t, err)
 	version, err := exec.Command("restic", "version").Output()
@@ -145,5 +122,14 @@ func TestRestoreKeepsFilesSparseIfResticCan(t *testing.T) {
 	noError(t, err, b.Repository.Restore(ctx, result.Snapshot, to, func(int64) {}), unix.Stat(to+"/disk", &stat))
 	if stat.Size != size || (stat.Blocks*512 > size/8 && !bytes.HasPrefix(version, []byte("restic 0.14."))) {
 		t.Errorf("the file has %d bytes in %d blocks with %s", stat.Size, stat.Blocks, version)
+	}
+
+	// A restic that leaves the label out doesn't try to remove it either, which SELinux would refuse.
+	help, err := exec.Command("restic", "restore", "--help").Output()
+	noError(t, err)
+	got := make([]byte, len(label))
+	_, err = unix.Getxattr(to+"/disk", volumetar.SELinuxLabel, got)
+	if err == nil && string(got) == label && bytes.Contains(help, []byte("--exclude-xattr")) {
+		t.Error("the file has the SELinux label from its backup")
 	}
 }
