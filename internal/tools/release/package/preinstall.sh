@@ -13,7 +13,7 @@ esac
 
 # rpm can't undo an upgrade, so the check must come now. The new binary is in the package file, which rpm has open.
 systemctl show cube.service -p ActiveState -p UnitFileState 2>/dev/null | grep -qE '=(enabled|activ|reloading)' || exit 0
-dir=$(mktemp -d /var/cache/cube-upgrade.XXXXXX) || exit
+dir=$(mktemp -d /usr/lib/cube-upgrade.XXXXXX) || exit # /var may be noexec.
 trap 'rm -rf "$dir"' EXIT
 for file in /proc/"$PPID"/fd/*; do
 	if [ -f "$file" ] && { rpm2archive - <"$file" | tar -xzC "$dir" ./usr/bin/cube; } 2>/dev/null; then
