@@ -162,6 +162,9 @@ func (f *FailingInstances) describe(kind, state, verb, detail, hint string) api.
 	p.NodeID = f.Row.Node
 	if p.Severity == api.SeverityError && f.Row.Failure != model.FailureNone {
 		p.Cause = fmt.Sprint(f.Row.Failure)
+		if f.Batch { // A service's exit code comes and goes with its restarts.
+			p.Cause += fmt.Sprint(" ", f.Status.ExitCode)
+		}
 	}
 	return p
 }
@@ -242,11 +245,7 @@ func FailureProblem(f *FailingInstances, t *api.Task) api.Problem {
 		hint += " To try again, run 'cube task restart " + f.Row.Job + "/" + t.Name + "'."
 	}
 	exit := api.ExitText(int(f.Status.ExitCode), int(f.Status.Signal))
-	p := f.describe(kind, state, verb, cmp.Or(message, exit), hint)
-	if f.Batch && p.Cause != "" { // A service's code comes and goes with its restarts.
-		p.Cause = exit
-	}
-	return p
+	return f.describe(kind, state, verb, cmp.Or(message, exit), hint)
 }
 
 func memoryHint(f *FailingInstances, t *api.Task) string {

@@ -104,7 +104,8 @@ const maxHeadlineSites = 2
 
 func visitorsGet(s Sites) string {
 	sites := brief.List(slices.Concat(s.Down, s.Failing, s.Lacking), maxMessageSites)
-	switch cause := s.Worst.Cause; {
+	cause := s.Worst.Cause
+	switch {
 	case cause == "":
 		return "Requests to " + sites + " probably fail: a task that they need is down"
 	case cause == api.OutcomeNoEdge:
