@@ -1,5 +1,7 @@
 package api
 
+import "slices"
+
 // ClusterStatus is a summary of the cluster's health.
 type ClusterStatus struct {
 	Cluster  string         // cluster ID
@@ -136,10 +138,25 @@ type NodeLossCheck struct {
 type NodeLoss struct {
 	ID, Name string
 	Missing  int    // number of instances that could not be placed
-	Instance string // first instance that could not be placed, such as web[3]
+	Instance string // that of the first cause, such as web[3]
 	// Lacks identifies the filter that rejected the best candidate node for that instance. A filter for volume data
 	// only has a name if that volume binds the instance to this node.
 	Lacks Filter `json:",omitzero"`
+	// Causes divides Missing by the kind of filter. Those that another node would cure come first.
+	Causes []LossCause `json:",omitempty"`
+}
+
+// LossCause is one reason why the instances of a lost node could not be placed. Its fields are as in NodeLoss.
+type LossCause struct {
+	Missing  int
+	Instance string
+	Lacks    Filter `json:",omitzero"`
+}
+
+// NeedsNode reports whether another suitable node would help. Otherwise, the instances wait for their data, a lock or
+// another task.
+func (c LossCause) NeedsNode() bool {
+	return !slices.Contains([]FilterKind{"", FilterVolumeData, FilterHostPath, FilterWriteLock}, c.Lacks.Kind)
 }
 
 // WorstLoss is the node whose loss would leave the remaining nodes with the least free capacity.

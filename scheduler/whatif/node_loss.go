@@ -75,21 +75,52 @@ func simulateLoss(d *draft, node int, o scheduler.Options) api.NodeLoss {
 	for i := range plan.Jobs {
 		p := &plan.Jobs[i]
 		for _, t := range m.outcome(p).Tasks {
-			if t.Missing > 0 && out.Missing == 0 {
-				slot := m.firstMissing(p, t.Task)
-				out.Instance, out.Lacks = api.InstanceName(p.Job, t.Task, slot), nearestFilter(t.Explanation)
-				if j := d.Job(p.Job); j.Task(t.Task) != nil && len(d.HostBindings(j, j.Task(t.Task), slot)) > 0 {
-					out.Lacks = api.Filter{Kind: api.FilterHostPath}
-				}
-				if volume := volumeOnNode(d, d.Job(p.Job), t.Task, slot, out.ID); volume != "" {
-					// The closest match is the lost node itself, so its filter would hide the real reason.
-					out.Lacks = api.Filter{Kind: api.FilterVolumeData, Name: volume}
-				}
+			if t.Missing == 0 {
+				continue
 			}
+			slot := m.firstMissing(p, t.Task)
+			// The closest match of a tied instance is the lost node itself, so its filter would hide the real reason.
+			lacks := cmp.Or(tieOf(d, d.Job(p.Job), t.Task, slot, out.ID), nearestFilter(t.Explanation))
 			out.Missing += t.Missing
+			out.Causes = addCause(out.Causes,
+				api.LossCause{Missing: t.Missing, Instance: api.InstanceName(p.Job, t.Task, slot), Lacks: lacks})
 		}
 	}
+	if len(out.Causes) > 0 {
+		out.Instance = out.Causes[0].Instance
+		out.Lacks = out.Causes[0].Lacks
+	}
 	return out
+}
+
+// addCause keeps the order of api.NodeLoss.Causes.
+func addCause(all []api.LossCause, c api.LossCause) []api.LossCause {
+	if i := slices.IndexFunc(all, func(o api.LossCause) bool { return o.Lacks.Kind == c.Lacks.Kind }); i >= 0 {
+		all[i].Missing += c.Missing
+		return all
+	}
+	firstWaiting := slices.IndexFunc(all, func(o api.LossCause) bool { return !o.NeedsNode() })
+	if c.NeedsNode() && firstWaiting >= 0 {
+		return slices.Insert(all, firstWaiting, c)
+	}
+	return append(all, c)
+}
+
+// tieOf returns the data that keeps a slot on the given node, or the zero value. If the job's tasks run together, the
+// data of each one counts.
+func tieOf(d *draft, job *api.Job, task string, slot uint32, nodeID string) (tie api.Filter) {
+	for _, t := range job.Tasks {
+		if t.Name != task && !job.Together {
+			continue
+		}
+		if volume := volumeOnNode(d, job, t, slot, nodeID); volume != "" {
+			return api.Filter{Kind: api.FilterVolumeData, Name: volume}
+		}
+		if len(d.HostBindings(job, t, slot)) > 0 {
+			tie.Kind = api.FilterHostPath
+		}
+	}
+	return tie
 }
 
 // firstMissing returns the slot of the task's first instance that lost its node and was not replaced.
@@ -112,15 +143,11 @@ func (m *simulation) firstMissing(p *model.JobPlan, task string) uint32 {
 }
 
 // volumeOnNode returns the name of a volume that binds the slot to the given node, or "" if there is none.
-func volumeOnNode(d *draft, job *api.Job, task string, slot uint32, nodeID string) string {
-	t := job.Task(task)
-	if t == nil {
-		return ""
-	}
+func volumeOnNode(d *draft, job *api.Job, t *api.Task, slot uint32, nodeID string) string {
 	for _, volume := range job.BoundVolumes(t.ForSlot(slot)) {
 		candidates := slices.DeleteFunc(slices.Collect(d.VolumeBindings(job.VolumeOwner(), volume)),
 			func(b api.VolumeBinding) bool { return b.Slot != slot })
-		if b, ok := job.BindingOf(task, candidates); ok && b.NodeID == nodeID {
+		if b, ok := job.BindingOf(t.Name, candidates); ok && b.NodeID == nodeID {
 			return volume
 		}
 	}

@@ -159,6 +159,57 @@ func TestForecastCountsTheServers(t *testing.T) {
 	})
 }
 
+// lossAnswers returns what the forecast, the simulation and the doctor say about the loss of a node.
+func lossAnswers(t *testing.T, c *Cluster, node string) (forecast string, sim *api.Simulation, doctor string) {
+	t.Helper()
+	sim, _, err := c.Up().Simulate(t.Context(), api.SimulationRequest{Changes: []api.Assumption{{NodeDown: node}}},
+		api.Query{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	report, err := c.Up().Diagnose(t.Context(), api.DoctorRequest{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, f := range report.Findings {
+		for _, s := range f.Subjects {
+			if s.Name == node {
+				doctor += f.Summary + ": " + s.Detail + "\n"
+			}
+		}
+	}
+	return strings.Join(forecastFor(t, c.Up(), node).Lines, " "), sim, doctor
+}
+
+// TestAllAnswersCountTheRoom has jobs with a volume on either side of the one that lacks room, because the scheduler
+// takes them by name.
+func TestAllAnswersCountTheRoom(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := New(t, 1, 3)
+		c.NodesReady(3, time.Minute)
+		node, _, err := c.Up().Node(t.Context(), "n1", api.Query{})
+		c.Servers[0].check(err)
+		c.Submit(fakeTask("archive", databaseVolume, preferring("n1")) + fakeTask("files", databaseVolume, preferring("n2")))
+		c.Submit(fakeTask("fat", "count = 3", fmt.Sprintf("resources { memory = %d }", node.Resources.Memory*6/10)))
+		c.Runs("archive", 1, time.Minute)
+		c.Runs("files", 1, time.Minute)
+		c.Runs("fat", 3, time.Minute)
+		for _, name := range []string{"n1", "n2", "n3"} {
+			forecast, sim, doctor := lossAnswers(t, c, name)
+			if !regexp.MustCompile(`fat\[\d] can't run elsewhere: not enough memory`).MatchString(forecast) {
+				t.Errorf("the forecast for %s is %q", name, forecast)
+			}
+			lacksRoom := func(j api.JobOutcome) bool { return j.Name == "fat" && j.Tasks[0].Missing == 1 }
+			if !slices.ContainsFunc(sim.Jobs, lacksRoom) {
+				t.Errorf("the simulation for %s has %+v", name, sim.Jobs)
+			}
+			if !strings.Contains(doctor, "instances that would not fit: 1, such as fat[") {
+				t.Errorf("the doctor says about %s: %s", name, doctor)
+			}
+		}
+	})
+}
+
 func TestForecastOnlyCountsOnABackupThatExists(t *testing.T) {
 	for store, want := range map[string]api.ServerLoss{
 		t.TempDir():       api.ServersAtRisk,

@@ -152,44 +152,47 @@ func checkDataLoss(f *Facts, found *findings) {
 
 func checkNodeLoss(f *Facts, found *findings) {
 	checkDataLoss(f, found)
-	loss := f.Status.NodeLossCheck
-	if loss == nil || loss.Tolerated != api.ToleratedNo {
+	if f.Status.NodeLossCheck == nil {
 		return
 	}
-	for _, n := range loss.Critical {
-		if n.Lacks.Kind == api.FilterVolumeData {
-			isJobDataOnNode := func(d api.VolumeData) bool { return d.NodeID == n.ID && d.Job != "" }
-			if !slices.ContainsFunc(f.Data, isJobDataOnNode) { // Otherwise, checkDataLoss has covered the node.
-				volume := "a volume"
-				if n.Lacks.Name != "" {
-					volume = "volume " + n.Lacks.Name
-				}
-				bound := boundInstanceWarning("Back up the volume (see 'cube docs volume-backups'), or have the program replicate its data.")
-				found.add(bound, n.Name, "%s keeps its data in %s", n.Instance, volume)
-			}
-			continue
+	for _, n := range f.Status.NodeLossCheck.Critical {
+		for _, cause := range n.Causes {
+			checkLossCause(f, found, &n, cause)
 		}
-		if n.Lacks.Kind == api.FilterHostPath {
-			found.add(boundInstanceWarning("Use a volume with backups, or mount the path with :ro."), n.Name,
-				"%s writes to a host path", n.Instance)
-			continue
-		}
-		if n.Lacks.Kind == api.FilterWriteLock { // More capacity wouldn't help, and the wait is what the task asks for.
-			continue
-		}
-		node := "a node"
-		switch n.Lacks.Kind {
-		case api.FilterConstraint, api.FilterVolume, api.FilterDriver, api.FilterDevice, api.FilterDatacenter,
-			api.FilterShared:
-			node = "a node that meets the task's requirement (" + wording.Filter(n.Lacks) + ")"
-		}
-		shortID := shellWord(fmt.Sprintf("%.8s", n.ID), "NODE")
-		noCapacity := warning("Not enough capacity to survive a node failure",
-			"If the node fails, some of its instances can't run anywhere else.",
-			fmt.Sprintf("Add %s with 'cube node invite'. To see what is missing, run 'cube sim node-down %s'.",
-				node, shortID))
-		found.add(noCapacity, n.Name, "instances that would not fit: %d, such as %s", n.Missing, n.Instance)
 	}
+}
+
+// checkLossCause says nothing about instances that wait for a lock or another task, because they ask for that.
+func checkLossCause(f *Facts, found *findings, n *api.NodeLoss, c api.LossCause) {
+	isJobDataOnNode := func(d api.VolumeData) bool { return d.NodeID == n.ID && d.Job != "" }
+	switch {
+	case c.NeedsNode():
+		found.add(noCapacityWarning(n.ID, c.Lacks), n.Name, "instances that would not fit: %d, such as %s",
+			c.Missing, c.Instance)
+	case c.Lacks.Kind == api.FilterHostPath:
+		found.add(boundInstanceWarning("Use a volume with backups, or mount the path with :ro."), n.Name,
+			"%s writes to a host path", c.Instance)
+	case c.Lacks.Kind == api.FilterVolumeData && !slices.ContainsFunc(f.Data, isJobDataOnNode): // See checkDataLoss.
+		volume := "a volume"
+		if c.Lacks.Name != "" {
+			volume = "volume " + c.Lacks.Name
+		}
+		bound := boundInstanceWarning("Back up the volume (see 'cube docs volume-backups'), or have the program replicate its data.")
+		found.add(bound, n.Name, "%s keeps its data in %s", c.Instance, volume)
+	}
+}
+
+func noCapacityWarning(nodeID string, lacks api.Filter) issue {
+	node := "a node"
+	switch lacks.Kind {
+	case api.FilterConstraint, api.FilterVolume, api.FilterDriver, api.FilterDevice, api.FilterDatacenter,
+		api.FilterShared:
+		node = "a node that meets the task's requirement (" + wording.Filter(lacks) + ")"
+	}
+	return warning("Not enough capacity to survive a node failure",
+		"If the node fails, some of its instances can't run anywhere else.",
+		fmt.Sprintf("Add %s with 'cube node invite'. To see what is missing, run 'cube sim node-down %s'.",
+			node, shellWord(fmt.Sprintf("%.8s", nodeID), "NODE")))
 }
 
 func checkSingleEdge(f *Facts, found *findings) {

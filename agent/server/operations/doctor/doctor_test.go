@@ -249,11 +249,13 @@ func faults() []fault {
 		}},
 		{"warning node-loss n1", "3, such as web[2]", "'cube sim node-down 0123abcd'", func(c cluster) {
 			c.Status.NodeLossCheck = &api.NodeLossCheck{Tolerated: api.ToleratedNo,
-				Critical: []api.NodeLoss{{ID: "0123abcd4567", Name: "n1", Missing: 3, Instance: "web[2]"}}}
+				Critical: []api.NodeLoss{{ID: "0123abcd4567", Name: "n1", Causes: []api.LossCause{
+					{Missing: 3, Instance: "web[2]", Lacks: api.Filter{Kind: api.FilterMemory}}}}}}
 		}},
 		{"warning node-loss n1", "1, such as ml[0]", "requirement (device gpu)", func(c cluster) {
 			c.Status.NodeLossCheck = &api.NodeLossCheck{Tolerated: api.ToleratedNo, Critical: []api.NodeLoss{
-				{Name: "n1", Missing: 1, Instance: "ml[0]", Lacks: api.Filter{Kind: api.FilterDevice, Name: "gpu"}}}}
+				{Name: "n1", Causes: []api.LossCause{
+					{Missing: 1, Instance: "ml[0]", Lacks: api.Filter{Kind: api.FilterDevice, Name: "gpu"}}}}}}
 		}},
 		{"warning node-loss n1", "would lose all 2 GiB", "cube docs volume-backups", func(c cluster) {
 			c.Data = []api.VolumeData{{Volume: "data", NodeName: "n1", Job: "db", Size: 2 << 30}}

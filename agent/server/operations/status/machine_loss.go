@@ -211,11 +211,12 @@ func (f *lossForecast) addDetails(m *api.MachineLoss) {
 		}
 		m.Outages = append(m.Outages, o.Outage)
 	}
+	isStuck := func(o api.Outage) bool { return o.Outcome == api.LossStuck }
 	for _, l := range f.status.NodeLossCheck.Critical {
-		waits := slices.Contains([]api.FilterKind{"", api.FilterVolumeData, api.FilterHostPath, api.FilterWriteLock},
-			l.Lacks.Kind)
-		isStuck := func(o api.Outage) bool { return o.Outcome == api.LossStuck }
-		if l.ID == n.ID && !waits && !slices.ContainsFunc(m.Outages, isStuck) {
+		i := slices.IndexFunc(l.Causes, api.LossCause.NeedsNode)
+		if l.ID == n.ID && i >= 0 && !slices.ContainsFunc(m.Outages, isStuck) {
+			l.Instance = l.Causes[i].Instance // The first cause may be hidden from the caller.
+			l.Lacks = l.Causes[i].Lacks
 			m.Unplaced = &l
 		}
 	}

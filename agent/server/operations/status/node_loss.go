@@ -34,7 +34,10 @@ func filterNodeLoss(p *api.Permissions, shared *api.NodeLossCheck) *api.NodeLoss
 	check := new(*shared)
 	check.Critical = slices.Clone(check.Critical)
 	for i := range check.Critical {
-		if loss := &check.Critical[i]; !p.Sees(loss.Instance) {
+		loss := &check.Critical[i]
+		isHidden := func(c api.LossCause) bool { return !p.Sees(c.Instance) }
+		loss.Causes = slices.DeleteFunc(slices.Clone(loss.Causes), isHidden)
+		if !p.Sees(loss.Instance) {
 			loss.Instance = model.HiddenName
 			loss.Lacks = api.Filter{}
 		}
