@@ -57,9 +57,9 @@ type ServerLoss string
 // The ways to lose the majority.
 const (
 	ServersMinority ServerLoss = "minority" // the cluster can be rebuilt from another server
-	ServersRestore  ServerLoss = "restore"  // it is the only server, and the cluster has a backup
+	ServersRestore  ServerLoss = "restore"  // no server is left, and the cluster has a backup
 	ServersAtRisk   ServerLoss = "at-risk"  // likewise, but all of its stores may be on the same machine
-	ServersGone     ServerLoss = "gone"     // it is the only server, and the cluster has no backup
+	ServersGone     ServerLoss = "gone"     // no server is left, and the cluster has no backup
 )
 
 // EdgeLoss is what happens to the visitors of an edge. It is empty for other machines, and if there are no sites.

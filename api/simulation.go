@@ -67,6 +67,9 @@ type Simulation struct {
 	Totals
 	Summary string   // one-sentence summary of whether all instances would fit
 	Notes   []string `json:",omitempty"` // caveats about the result, as full sentences
+	// Servers is set if the failed nodes take the servers' majority along. Nothing would move then, and the other fields
+	// describe the time after the servers are back.
+	Servers ServerLoss `json:",omitempty"`
 	// Data lists the volumes that would be lost if the failed nodes never came back.
 	Data []VolumeData `json:",omitempty"`
 	// Jobs lists the affected jobs. Jobs with missing instances come first, and ties are broken by name.
@@ -170,5 +173,5 @@ func (f *Fill) Fullest() (percent float64, resource string) {
 	return percent, cmp.Or(resource, "CPU")
 }
 
-// Fits reports whether all instances can be placed.
-func (s *Simulation) Fits() bool { return s.Missing == 0 }
+// Fits reports whether all instances can be placed, and the servers would be there to place them.
+func (s *Simulation) Fits() bool { return s.Missing == 0 && s.Servers == "" }

@@ -39,9 +39,9 @@ current state of the cluster.
 The first line shows whether everything would fit. It is followed by the affected jobs, the reasons why instances
 would not fit, and the nodes that change most. Instances that are already waiting for capacity are ignored.
 Lower-priority instances can be preempted, as in the real cluster. The result is the final state: rolling updates may
-need more capacity while they are in progress.
+need more capacity while they are in progress. If the failed nodes take the servers' majority along, nothing would move.
 
-Exit codes: 0 if everything would fit, 1 if not, 255 on error.`,
+Exit codes: 0 if everything would fit, 1 if not or if nothing would move, 255 on error.`,
 		Example: `
 $ cube sim node-down n3
 $ cube sim drain n3 scale web=12

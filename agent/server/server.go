@@ -189,6 +189,7 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 			MeasureHost: c.MeasureHost, Stores: s.Backups.StoreFacts, Backups: s.Backups.BackupStatus,
 			Announce: s.Notify.Announce, DataDir: c.DataDir, Dev: c.Dev})
 	s.Jobs.TakeProblemsFrom(s.Status.ProblemsByJob)
+	s.Jobs.TakeServerLossFrom(s.Status.ServerLoss)
 }
 
 // Run runs the server until ctx is done, the server is removed, or a fatal error occurs, such as a stalled disk or a

@@ -20,7 +20,7 @@ func MachineLoss(m *api.MachineLoss, now time.Time) (lines []string) {
 	} else {
 		lines = stopLines(m)
 	}
-	lines = append(lines, serverLossLines(m.Servers)...)
+	lines = append(lines, serverLossLines(m.Servers, "It is the only server")...)
 	switch m.Edge {
 	case api.EdgeLossByHand:
 		lines = append(lines, "Visitors whom DNS sends to it fail until you change the records.")
@@ -30,8 +30,9 @@ func MachineLoss(m *api.MachineLoss, now time.Time) (lines []string) {
 	return append(lines, dataLossLines(m.Data, now)...)
 }
 
-func serverLossLines(l api.ServerLoss) []string {
-	const restore = "It is the only server, so nothing restarts or recovers until you restore the cluster: see 'cube operator backup restore -h'."
+// serverLossLines takes the words that say that no server is left.
+func serverLossLines(l api.ServerLoss, noneLeft string) []string {
+	restore := noneLeft + ", so nothing restarts or recovers until you restore the cluster: see 'cube operator backup restore -h'."
 	switch l {
 	case api.ServersMinority:
 		return []string{"The servers lose their majority, so nothing restarts or recovers until you rebuild the cluster: see 'cube operator raft recover -h'."}
@@ -40,7 +41,7 @@ func serverLossLines(l api.ServerLoss) []string {
 	case api.ServersAtRisk:
 		return []string{restore, "If the backup store is on this machine too, everything is lost."}
 	case api.ServersGone:
-		return []string{"It is the only server, and the cluster has no backup: nothing restarts, and all jobs, secrets and certificates are lost."}
+		return []string{noneLeft + ", and the cluster has no backup: nothing restarts, and all jobs, secrets and certificates are lost."}
 	}
 	return nil
 }

@@ -13,7 +13,11 @@ import (
 // PlainSimulation replaces the codes in s with English text, and fills in its summaries, notes and reasons.
 func PlainSimulation(s *api.Simulation) {
 	s.Summary = simulationSummary(s)
-	s.Notes = nil
+	s.Notes = serverLossLines(s.Servers, "No server is left")
+	if s.Servers != "" {
+		s.Notes = append(s.Notes, "Once the servers are back, "+lowerFirst(s.Summary))
+		s.Summary = "Nothing would move: the cluster would have no leader"
+	}
 	if s.Waiting > 0 {
 		s.Notes = append(s.Notes, "Already waiting for capacity: "+count(s.Waiting, "instance"))
 	}
@@ -97,7 +101,7 @@ func simulationSummary(s *api.Simulation) string {
 	}
 	changes := strings.Join(parts, ", ")
 	switch {
-	case !s.Fits():
+	case s.Missing > 0:
 		return "Not everything would fit: " + changes
 	case changes == "":
 		return "Everything would fit: no instances are affected"

@@ -1,6 +1,7 @@
 package cubetest
 
 import (
+	"context"
 	"fmt"
 	"regexp"
 	"slices"
@@ -179,6 +180,45 @@ func lossAnswers(t *testing.T, c *Cluster, node string) (forecast string, sim *a
 		}
 	}
 	return strings.Join(forecastFor(t, c.Up(), node).Lines, " "), sim, doctor
+}
+
+func TestAllAnswersCountTheMajority(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := NewBoth(t, 3, 0)
+		c.NodesReady(3, time.Minute)
+		c.Submit(fakeTask("web", preferring("b3")))
+		c.Runs("web", 1, time.Minute)
+		check := func(when string, lost bool) {
+			forecast, sim, doctor := lossAnswers(t, c, "b3")
+			for _, answer := range []string{forecast, strings.Join(sim.Notes, " "), doctor} {
+				if strings.Contains(answer, "majority") != lost {
+					t.Errorf("%s, got %q", when, answer)
+				}
+			}
+			if sim.Fits() == lost || strings.HasPrefix(sim.Summary, "Nothing would move") != lost {
+				t.Errorf("%s, the simulation says %q", when, sim.Summary)
+			}
+		}
+		check("with three servers", false)
+		for line, want := range map[string]string{
+			"node-down b2 node-down b3":              "The servers lose their majority",
+			"node-down b1 node-down b2 node-down b3": "No server is left, and the cluster has no backup",
+			"node-down b3 node-down b3 drain b2":     "Everything would fit",
+		} {
+			if s := (&operator{Cluster: c}).cube("sim " + line); !strings.Contains(s.out, want) {
+				t.Errorf("cube sim %s:\n%s%s", line, s.out, s.err)
+			}
+		}
+		c.Servers[0].Crash()
+		c.Eventually("a leader has noticed the crash", time.Minute, func(ctx context.Context) error {
+			status, _, err := c.Up().ClusterStatus(ctx, api.Query{})
+			if err == nil && (status.Healthy != 2 || status.Nodes.Down != 1) {
+				return fmt.Errorf("got %+v", status)
+			}
+			return err
+		})
+		check("with two of three servers", true)
+	})
 }
 
 // TestAllAnswersCountTheRoom has jobs with a volume on either side of the one that lacks room, because the scheduler

@@ -152,12 +152,28 @@ func checkDataLoss(f *Facts, found *findings) {
 
 func checkNodeLoss(f *Facts, found *findings) {
 	checkDataLoss(f, found)
+	checkMajority(f, found)
 	if f.Status.NodeLossCheck == nil {
 		return
 	}
 	for _, n := range f.Status.NodeLossCheck.Critical {
 		for _, cause := range n.Causes {
 			checkLossCause(f, found, &n, cause)
+		}
+	}
+}
+
+// checkMajority leaves a single server to checkVoters.
+func checkMajority(f *Facts, found *findings) {
+	if f.Status.IfMachineDies == nil {
+		return
+	}
+	needed := warning("The servers' majority can't survive a machine failure",
+		"If the machine fails, nothing restarts or recovers until it is back or you rebuild the cluster.",
+		"Bring back any server that is down, and run three or five. "+addServer)
+	for _, m := range f.Status.IfMachineDies.Machines {
+		if m.Servers == api.ServersMinority {
+			found.add(needed, m.Name, "")
 		}
 	}
 }

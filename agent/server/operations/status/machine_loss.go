@@ -2,6 +2,7 @@ package status
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net/url"
 	"slices"
@@ -112,31 +113,62 @@ func (f *lossForecast) machines(nodeOf func(*fsm.Snapshot, *api.ServerStatus) st
 			continue
 		}
 		node := nodeOf(f.Snapshot, &server)
-		i := slices.IndexFunc(all, func(m *api.MachineLoss) bool {
-			return m.NodeID != "" && (m.NodeID == node || (node == "" && m.Name == server.Name))
-		})
+		i := slices.IndexFunc(all, func(m *api.MachineLoss) bool { return runsOn(&server, node, m.NodeID, m.Name) })
 		if i < 0 {
 			i = len(all)
 			all = append(all, &api.MachineLoss{Name: server.Name})
 		}
-		if server.Voter && f.status.Spare == 0 {
-			all[i].Servers = f.serverLoss(&server)
-		}
+		all[i].Servers = serverLoss(f.Snapshot, f.status, server)
 	}
 	return all
 }
 
-func (f *lossForecast) serverLoss(server *api.ServerStatus) api.ServerLoss {
-	if f.status.Voters > 1 {
+// runsOn reports whether a server dies with a node. own is the result of Service.nodeOf.
+func runsOn(server *api.ServerStatus, own, nodeID, nodeName string) bool {
+	if own != "" {
+		return own == nodeID
+	}
+	return nodeID != "" && nodeName == server.Name
+}
+
+// ServerLoss returns what would happen to the servers if the machines of the given nodes died.
+func (s *Service) ServerLoss(ctx context.Context, nodes []*api.Node) api.ServerLoss {
+	snapshot := s.replica.Snapshot()
+	status := &api.ClusterStatus{Backups: s.cfg.Backups(ctx)}
+	s.addServers(ctx, status)
+	var lost []api.ServerStatus
+	for _, server := range status.Servers {
+		own := s.nodeOf(snapshot, &server)
+		if slices.ContainsFunc(nodes, func(n *api.Node) bool { return runsOn(&server, own, n.ID, n.Name) }) {
+			lost = append(lost, server)
+		}
+	}
+	return serverLoss(snapshot, status, lost...)
+}
+
+// serverLoss is the one answer to what the loss of some servers means. status needs its servers and backups.
+func serverLoss(s *fsm.Snapshot, status *api.ClusterStatus, lost ...api.ServerStatus) api.ServerLoss {
+	votes := 0
+	for _, server := range lost {
+		if server.Voter && server.Healthy {
+			votes++
+		}
+	}
+	if votes <= status.Spare {
+		return ""
+	}
+	if votes < status.Voters {
 		return api.ServersMinority
 	}
 	loss := api.ServersGone
-	for _, store := range f.Settings().Backups {
+	for _, store := range s.Settings().Backups {
 		isEmpty := func(t api.BackupTarget) bool { return t.To == store.To && t.LastVerified.IsZero() && !t.Unknown }
-		if slices.ContainsFunc(f.status.Backups, isEmpty) {
+		if slices.ContainsFunc(status.Backups, isEmpty) {
 			continue
 		}
-		if host := hostOfStore(store.To); host != "" && host != address.Of(server.Address).String() {
+		host := hostOfStore(store.To)
+		hasStore := func(server api.ServerStatus) bool { return host == address.Of(server.Address).String() }
+		if host != "" && !slices.ContainsFunc(lost, hasStore) {
 			return api.ServersRestore
 		}
 		loss = api.ServersAtRisk

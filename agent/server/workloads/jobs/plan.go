@@ -171,6 +171,7 @@ func (s *Service) Simulate(ctx context.Context, r api.SimulationRequest,
 			steps[i].Run = a.jobs
 		}
 	}
+	var failed []*api.Node
 	compute := func(snapshot *fsm.Snapshot, o scheduler.Options) (*api.Simulation, error) {
 		for i := range r.Changes {
 			if err := s.resolveStep(snapshot, &r.Changes[i], &steps[i]); err != nil {
@@ -181,8 +182,8 @@ func (s *Service) Simulate(ctx context.Context, r api.SimulationRequest,
 		if err != nil {
 			return nil, err
 		}
-		wording.PlainSimulation(found)
-		found.Data = s.lostData(api.PermissionsFrom(ctx), snapshot, steps)
+		failed = failedNodes(snapshot, steps)
+		found.Data = s.lostData(api.PermissionsFrom(ctx), snapshot, failed)
 		return found, nil
 	}
 	if q.Stale {
@@ -193,18 +194,26 @@ func (s *Service) Simulate(ctx context.Context, r api.SimulationRequest,
 	if err != nil {
 		return nil, meta, err
 	}
+	if len(failed) > 0 { // Waiting for the other servers must not count toward OnLeader's concurrency limit.
+		out.Servers = s.serverLoss(ctx, failed)
+	}
+	wording.PlainSimulation(out)
 	return out, api.ReadMeta{Index: max(1, out.Index), Stale: q.Stale}, nil
 }
 
-// lostData describes the volumes of the nodes that fail in the given steps.
-func (s *Service) lostData(p *api.Permissions, snapshot *fsm.Snapshot, steps []whatif.Step) (out []api.VolumeData) {
-	seen := map[string]bool{}
+func failedNodes(snapshot *fsm.Snapshot, steps []whatif.Step) (failed []*api.Node) {
 	for _, step := range steps {
-		n := snapshot.Node(step.Down)
-		if n == nil || seen[n.ID] {
-			continue
+		isListed := slices.ContainsFunc(failed, func(n *api.Node) bool { return n.ID == step.Down })
+		if n := snapshot.Node(step.Down); n != nil && !isListed {
+			failed = append(failed, n)
 		}
-		seen[n.ID] = true
+	}
+	return failed
+}
+
+// lostData describes the volumes of the nodes that fail.
+func (s *Service) lostData(p *api.Permissions, snapshot *fsm.Snapshot, failed []*api.Node) (out []api.VolumeData) {
+	for _, n := range failed {
 		for _, d := range snapshot.DataOnNode(n) {
 			d.Backups = view.FilterVolumeBackups(p, d.Backups)
 			d.Rehearsals = view.FilterRehearsals(p, d.Rehearsals)

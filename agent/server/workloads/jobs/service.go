@@ -43,6 +43,7 @@ type Service struct {
 	conflicts  *conflicts.Service
 
 	problemsByJob ProblemSource
+	serverLoss    ServerLossSource
 	memory        int64 // the machine's
 }
 
@@ -51,6 +52,12 @@ type ProblemSource func(context.Context, *fsm.Snapshot) (map[string][]api.Proble
 
 // TakeProblemsFrom must be called before the service is used. The list's owner is built later, as it needs all others.
 func (s *Service) TakeProblemsFrom(source ProblemSource) { s.problemsByJob = source }
+
+// ServerLossSource returns what would happen to the servers if the machines of the given nodes died.
+type ServerLossSource func(context.Context, []*api.Node) api.ServerLoss
+
+// TakeServerLossFrom is like TakeProblemsFrom.
+func (s *Service) TakeServerLossFrom(source ServerLossSource) { s.serverLoss = source }
 
 // New returns the service.
 func New(r *replica.Replica, keyring *keyring.Service, audit *audit.Service, dispatcher *dispatcher.Service,
