@@ -34,11 +34,15 @@ func (s *Service) ClusterStatus(ctx context.Context, q api.Query) (*api.ClusterS
 	if err != nil {
 		return nil, meta, err
 	}
+	out.Nodes = countNodes(snapshot, all)
 	out.Problems, out.MoreProblems = shorten(all)
+	if out.Leader == "" {
+		api.MarkUnknown(out)
+	}
 	return out, meta, nil
 }
 
-// summary returns the status without the problems, and the state that it describes.
+// summary returns the status without the problems and what follows from them, and the state that it describes.
 func (s *Service) summary(ctx context.Context, q api.Query) (*api.ClusterStatus, *fsm.Snapshot, api.ReadMeta, error) {
 	snapshot, meta, err := s.readState(ctx, q)
 	if err != nil {
@@ -49,21 +53,20 @@ func (s *Service) summary(ctx context.Context, q api.Query) (*api.ClusterStatus,
 		loads = s.dispatcher.Directory(l).Loads(time.Now())
 	}
 	p := api.PermissionsFrom(ctx)
-	out := clusterStatus(p, snapshot, s.connected(), loads)
+	out := clusterStatus(p, snapshot, loads)
+	out.Refused = s.dispatcher.ForeignClients(out.Cluster)
+	out.Backups = s.cfg.Backups(ctx)
+	s.addServers(ctx, out)
+	if out.Leader == "" {
+		return out, snapshot, meta, nil
+	}
 	loss, err := s.checkNodeLoss(ctx, snapshot, isLarge(snapshot), s.scheduling.Options(loads))
 	if err != nil {
 		return nil, nil, api.ReadMeta{}, err
 	}
 	out.NodeLossCheck = filterNodeLoss(p, loss.check)
 	out.NodeLossCheck.Summary = wording.NodeLossCheck(out.NodeLossCheck)
-	out.Refused = s.dispatcher.ForeignClients(out.Cluster)
-	out.Backups = s.cfg.Backups(ctx)
-	s.addServers(ctx, out)
-	if out.Leader == "" {
-		api.MarkUnknown(out)
-	} else {
-		out.IfMachineDies = forecastLosses(p, snapshot, out, loss.outages, s.nodeOf, s.replica.Time())
-	}
+	out.IfMachineDies = forecastLosses(p, snapshot, out, loss.outages, s.nodeOf, s.replica.Time())
 	return out, snapshot, meta, nil
 }
 
@@ -176,13 +179,11 @@ func serverTrouble(err error, address string) string {
 	return err.Error()
 }
 
-// clusterStatus summarizes the cluster's nodes, capacity and jobs without looking at individual instances.
-func clusterStatus(p *api.Permissions, s *fsm.Snapshot, connected func(node string) bool,
-	loads map[string]api.NodeLoad) *api.ClusterStatus {
+// clusterStatus summarizes the cluster's capacity and jobs without looking at individual instances.
+func clusterStatus(p *api.Permissions, s *fsm.Snapshot, loads map[string]api.NodeLoad) *api.ClusterStatus {
 	out := &api.ClusterStatus{Cluster: s.ClusterID(), Index: s.Index()}
 	devices := map[string]*api.DeviceFill{}
 	for n, held := range s.Nodes() {
-		countNode(&out.Nodes, n, connected)
 		if n.Ready() { // An unhealthy node counts, because it may be the one with the full disk.
 			addLoad(out, loads[n.ID])
 		}
@@ -228,27 +229,34 @@ func addLoad(out *api.ClusterStatus, load api.NodeLoad) {
 	out.UsedOf.Memory += load.MemoryTotal
 }
 
-func countNode(c *api.NodeCounts, n *api.Node, connected func(string) bool) {
-	c.Total++
-	if n.Status == api.NodeDown {
-		c.Down++
-		return
+// countNodes takes the nodes that are down or disconnected from the whole list of problems, so that both agree.
+func countNodes(s *fsm.Snapshot, problems []api.Problem) (c api.NodeCounts) {
+	listed := map[[2]string]bool{} // by node ID and kind
+	for _, p := range problems {
+		listed[[2]string{p.NodeID, p.Kind}] = true
+		for _, effect := range p.Consequences {
+			listed[[2]string{effect.NodeID, effect.Kind}] = true
+		}
 	}
-	switch {
-	case n.Unhealthy():
-		c.Unhealthy++
-		return
-	case n.Status == api.NodeInitializing:
-		c.Initializing++
-		return
-	case n.Ready():
-		c.Ready++
-	default:
-		c.Ineligible++
+	for n := range s.Nodes() {
+		c.Total++
+		switch {
+		case listed[[2]string{n.ID, api.KindNodeDown}]:
+			c.Down++
+		case n.Unhealthy():
+			c.Unhealthy++
+		case n.Status == api.NodeInitializing:
+			c.Initializing++
+		case n.Ready():
+			c.Ready++
+		default:
+			c.Ineligible++
+		}
+		if listed[[2]string{n.ID, api.KindNodeDisconnected}] && !n.Unhealthy() {
+			c.Disconnected++
+		}
 	}
-	if !connected(n.ID) {
-		c.Disconnected++
-	}
+	return c
 }
 
 func addDevices(to map[string]*api.DeviceFill, uses []api.DeviceUse) {

@@ -53,8 +53,9 @@ func TestClusterStatus(t *testing.T) {
 	do(&fsm.NodesDown{Nodes: []string{"n2"}})
 
 	load := api.NodeLoad{CPU: 1, CPUTotal: 2, Memory: 3, MemoryTotal: 4}
-	got := clusterStatus(owner, m.Snapshot(), func(node string) bool { return node != "n1" },
-		map[string]api.NodeLoad{"n0": load, "n2": load})
+	got := clusterStatus(owner, m.Snapshot(), map[string]api.NodeLoad{"n0": load, "n2": load})
+	got.Nodes = countNodes(m.Snapshot(), []api.Problem{{Kind: api.KindNodeDisconnected, NodeID: "n1"},
+		{Kind: api.KindNodeDown, NodeID: "n2"}})
 	if want := (api.NodeCounts{Total: 4, Ready: 1, Ineligible: 1, Initializing: 1, Down: 1,
 		Disconnected: 1}); got.Nodes != want {
 		t.Errorf("got nodes %+v, want %+v", got.Nodes, want)
@@ -75,7 +76,7 @@ func TestClusterStatus(t *testing.T) {
 	if *got.Used != (api.MachineLoad{CPU: 1, Memory: 3}) || *got.UsedOf != (api.MachineLoad{CPU: 2, Memory: 4}) {
 		t.Errorf("got load %+v of %+v, want only that of the ready node", got.Used, got.UsedOf)
 	}
-	if unknown := clusterStatus(owner, m.Snapshot(), allConnected, nil); unknown.Used != nil {
+	if unknown := clusterStatus(owner, m.Snapshot(), nil); unknown.Used != nil {
 		t.Errorf("got the load %+v without any measurements", unknown.Used)
 	}
 }

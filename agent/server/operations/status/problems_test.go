@@ -88,7 +88,7 @@ func BenchmarkClusterStatus(b *testing.B) {
 	h := newHealthyState(b, 5000, 10_000)
 	_, fine := h.inspect(nil)
 	for name, part := range map[string]func(){
-		"counts":           func() { clusterStatus(owner, h.Snapshot(), allConnected, nil) },
+		"counts":           func() { clusterStatus(owner, h.Snapshot(), nil) },
 		"all jobs changed": func() { h.inspect(nil) },
 		"no job changed":   func() { h.inspect(fine) },
 		"node loss": func() {
