@@ -35,7 +35,19 @@ type RouteView struct {
 	Maintenance *Maintenance       `json:",omitempty"`
 	Failure     *RouteFailure      `json:",omitempty"` // Problem describes it
 	Stopped     bool               `json:",omitempty"` // the job is stopped, and any other job can take the route
+	// Trouble is what the cluster's list of problems says about the site. Only the list of routes has it.
+	Trouble SiteTrouble `json:",omitempty"`
 }
+
+// SiteTrouble is how a route or an exposed port suffers from a problem. It is empty if it doesn't.
+type SiteTrouble string
+
+// The troubles of a site.
+const (
+	SiteFailing  SiteTrouble = "failing"  // the edges see its requests fail; see RouteView.Failure
+	SiteDown     SiteTrouble = "down"     // it has no instance, or no edge
+	SiteDegraded SiteTrouble = "degraded" // it depends on a task that is down
+)
 
 // EdgeView is the status of an edge node.
 type EdgeView struct {

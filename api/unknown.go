@@ -164,6 +164,9 @@ func (v *VolumeView) markUnknown() {
 func (v *RouteView) markUnknown() {
 	v.Counts = EndpointCounts{Total: v.Counts.Total, Unknown: true}
 	v.Problem = cmp.Or(v.Problem, unknownProblem)
+	if v.Failure == nil {
+		v.Trouble = ""
+	}
 }
 
 func (v *ServiceView) markUnknown() {

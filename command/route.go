@@ -214,6 +214,9 @@ func routeHealth(v *api.RouteView) string {
 	if v.Failure != nil {
 		return "failing"
 	}
+	if v.Trouble != "" && v.Counts.Healthy > 0 { // The count alone would look fine.
+		return string(v.Trouble)
+	}
 	return healthyEndpoints(v.Counts)
 }
 

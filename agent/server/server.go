@@ -188,6 +188,7 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 			Reporters:   []status.Reporter{s.Backups, s.Notify, s.Refusals, s.Images, s.Membership, s.EdgeDNS},
 			MeasureHost: c.MeasureHost, Stores: s.Backups.StoreFacts, Backups: s.Backups.BackupStatus,
 			Announce: s.Notify.Announce, DataDir: c.DataDir, Dev: c.Dev})
+	s.Ingress.TakeProblemsFrom(s.Status.ProblemsByJob)
 	s.Jobs.TakeProblemsFrom(s.Status.ProblemsByJob)
 	s.Jobs.TakeServerLossFrom(s.Status.ServerLoss)
 }

@@ -22,6 +22,14 @@ func ServiceProblem(c api.EndpointCounts, failsOpen bool) string {
 	return "no instances are running"
 }
 
+// SiteProblem names the problem from which a site is down or degraded.
+func SiteProblem(trouble api.SiteTrouble, cause api.Problem) string {
+	if trouble == api.SiteDown {
+		return "the site is down (" + cause.Headline() + ")"
+	}
+	return "a task that it depends on is down (" + cause.Headline() + ")"
+}
+
 // NoEdge says that the cluster has no edge, and suggests the given node.
 func NoEdge(node string) string {
 	return "the cluster has no edge node. To add one, run 'cube node edge " + node + "'"

@@ -250,6 +250,31 @@ func TestAllAnswersCountTheRoom(t *testing.T) {
 	})
 }
 
+func TestRoutesSayWhatTheProblemsSay(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := New(t, 1, 2)
+		c.NodesReady(2, time.Minute)
+		c.Submit(jobOfTasks(fakeTask("web", shopRoute, preferring("n2"), `depends_on "db" {}`),
+			fakeTask("db", sqlPort, databaseVolume, preferring("n1"))))
+		c.Runs("shop", 2, time.Minute)
+		wait := func(want api.SiteTrouble) {
+			c.Eventually(fmt.Sprintf("the trouble is %q", want), 5*time.Minute, func(ctx context.Context) error {
+				routes, _, err := c.Up().ListRoutes(ctx, api.Query{})
+				if err == nil && (routes[0].Trouble != want || routes[0].Counts.Healthy != 1) {
+					return fmt.Errorf("got %+v", routes[0])
+				}
+				return err
+			})
+		}
+		wait("")
+		c.Clients[0].Crash()
+		wait(api.SiteDegraded)
+		if got := (&operator{Cluster: c}).cube("route").out; !strings.Contains(got, "degraded") {
+			t.Errorf("got:\n%s", got)
+		}
+	})
+}
+
 func TestForecastOnlyCountsOnABackupThatExists(t *testing.T) {
 	for store, want := range map[string]api.ServerLoss{
 		t.TempDir():       api.ServersAtRisk,

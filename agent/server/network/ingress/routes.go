@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"cube/agent/server/core/replica"
 	"cube/api"
@@ -14,9 +15,15 @@ import (
 	"cube/fsm"
 )
 
+// troubleRefresh is how long a query for routes may block. Problems can begin or end without a change of the state.
+const troubleRefresh = 30 * time.Second
+
 // ListRoutes implements api.Routing.
 func (s *Service) ListRoutes(ctx context.Context, q api.Query) ([]*api.RouteView, api.ReadMeta, error) {
 	s.dispatcher.AwaitNodes(ctx, func(n *api.Node) bool { return n.Edge != nil && !q.Stale })
+	if q.Wait == 0 || q.Wait > troubleRefresh {
+		q.Wait = troubleRefresh
+	}
 	return replica.Read(ctx, s.replica, q, replica.Lookup[[]*api.RouteView]{
 		Keys: replica.StaticKeys(fsm.WatchKey{Table: fsm.TableRoutes}, fsm.WatchKey{Table: fsm.TableAllocations},
 			fsm.WatchKey{Table: fsm.TableNodes}, fsm.WatchKey{Table: fsm.TableCertificates},
@@ -43,9 +50,39 @@ func (s *Service) ListRoutes(ctx context.Context, q api.Query) ([]*api.RouteView
 			slices.SortFunc(out, func(a, b *api.RouteView) int {
 				return cmp.Or(cmp.Compare(exposedPort(a), exposedPort(b)), cmp.Compare(a.Name, b.Name))
 			})
-			return out, nil
+			return out, s.addTroubles(ctx, snapshot, out)
 		},
 	})
+}
+
+// addTroubles tells each route what the cluster's list of problems says about it.
+func (s *Service) addTroubles(ctx context.Context, snapshot *fsm.Snapshot, routes []*api.RouteView) error {
+	if len(routes) == 0 {
+		return nil
+	}
+	problems, err := s.problemsByJob(ctx, snapshot)
+	if err != nil {
+		return err
+	}
+	for _, v := range routes {
+		if v.Failure != nil { // A problem only names so many sites.
+			v.Trouble = api.SiteFailing
+			continue
+		}
+		for _, p := range problems[v.Job] {
+			at := slices.Index(p.Sites, v.Name)
+			if at < 0 || v.Stopped {
+				continue
+			}
+			v.Trouble = api.SiteDegraded
+			if at < p.SitesDown {
+				v.Trouble = api.SiteDown
+			}
+			v.Problem = cmp.Or(v.Problem, wording.SiteProblem(v.Trouble, p))
+			break
+		}
+	}
+	return nil
 }
 
 func exposedPort(v *api.RouteView) int {

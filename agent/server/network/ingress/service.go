@@ -31,7 +31,15 @@ type Service struct {
 	routing    *routing.Cache
 	followRate sessions.Rate // rate of routing updates, not counting those for edges
 	edgeSets   certificates.EdgeSets
+
+	problemsByJob ProblemSource
 }
+
+// ProblemSource returns the entries of the cluster's list of problems that concern each job, worst first.
+type ProblemSource func(context.Context, *fsm.Snapshot) (map[string][]api.Problem, error)
+
+// TakeProblemsFrom must be called before the service is used. The list's owner is built later, as it needs all others.
+func (s *Service) TakeProblemsFrom(source ProblemSource) { s.problemsByJob = source }
 
 // New returns the service. The caller must run TrackEndpoints.
 func New(r *replica.Replica, keyring *keyring.Service, dispatcher *dispatcher.Service, dev bool,
