@@ -157,6 +157,7 @@ func (v *VolumeView) markUnknown() {
 	for _, store := range v.Backups {
 		if store.Log != nil && store.Log.Until.IsZero() {
 			store.Log.Unknown = true
+			v.LastBackup = LastBackupOf(v.Backups)
 		}
 	}
 }

@@ -89,6 +89,46 @@ func RestorePoint(stores []VolumeBackupStatus) (at time.Time, current bool) {
 	return at, current
 }
 
+// LastBackup says how far the good backups of a volume reach.
+type LastBackup struct {
+	State BackupState
+	At    time.Time `json:",omitzero"` // the latest moment that is known to be in a backup or its log
+}
+
+// BackupState qualifies LastBackup.At.
+type BackupState string
+
+// The states of a volume's backups.
+const (
+	BackupStateOff        BackupState = "off"
+	BackupStateNone       BackupState = "none"
+	BackupStateContinuous BackupState = "continuous" // a log is at most ten seconds behind
+	BackupStateUnknown    BackupState = "unknown"    // a log may go further, but there is no leader to tell
+	BackupStateUnchanged  BackupState = "unchanged"  // a later look at the volume found nothing new
+	BackupStateTaken      BackupState = "taken"
+)
+
+// LastBackupOf sums up the backups of a volume for every screen.
+func LastBackupOf(stores []VolumeBackupStatus) LastBackup {
+	at, current := RestorePoint(stores)
+	good := LastGoodBackup(stores)
+	mayGoFurther := func(s VolumeBackupStatus) bool { return s.Log != nil && s.Log.Unknown && !s.Log.Since.IsZero() }
+	state := BackupStateTaken
+	switch {
+	case BackupsAreOff(stores):
+		state = BackupStateOff
+	case current:
+		state = BackupStateContinuous
+	case at.IsZero():
+		state = BackupStateNone
+	case slices.ContainsFunc(stores, mayGoFurther):
+		state = BackupStateUnknown
+	case good != nil && good.Unchanged.After(at) && good.Error == "":
+		state = BackupStateUnchanged
+	}
+	return LastBackup{State: state, At: at}
+}
+
 // SafeUntil returns the latest time up to which the latest backup has all writes, without the log.
 func (s *VolumeBackupStatus) SafeUntil() time.Time { return Latest(s.LastGood, s.Unchanged) }
 

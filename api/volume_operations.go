@@ -78,6 +78,8 @@ type VolumeView struct {
 	Backups []VolumeBackupStatus `json:",omitempty"`
 	// BackupFault is the worst fault in Backups at the time of the request.
 	BackupFault BackupFault `json:",omitempty"`
+	// LastBackup sums up Backups. It is unset if the caller may not see them.
+	LastBackup LastBackup `json:",omitzero"`
 	// Rehearsals says when its backups were tried, and how that went.
 	Rehearsals Rehearsals `json:",omitzero"`
 	// Trash has the volume's earlier data on this node, oldest first. A deleted volume is listed while it has any.

@@ -113,16 +113,17 @@ func VolumeSize(v *api.VolumeView) string {
 
 // LastBackup returns the age of the volume's last good backup, and what is wrong with its backups.
 func LastBackup(f cli.Format, v *api.VolumeView) string {
-	if api.BackupsAreOff(v.Backups) {
-		return "off"
-	}
-	text := "none"
-	if at, current := api.RestorePoint(v.Backups); current {
-		text = "continuous"
-	} else if good := api.LastGoodBackup(v.Backups); good != nil && good.Unchanged.After(at) && good.Error == "" {
-		text = f.Ago(at) + ", unchanged"
-	} else if !at.IsZero() {
-		text = f.Ago(at)
+	last := api.LastBackupOf(v.Backups) // An older server doesn't send v.LastBackup.
+	text := string(last.State)
+	switch last.State {
+	case api.BackupStateOff:
+		return text
+	case api.BackupStateUnknown:
+		text = f.Ago(last.At) + " or later"
+	case api.BackupStateUnchanged:
+		text = f.Ago(last.At) + ", unchanged"
+	case api.BackupStateTaken:
+		text = f.Ago(last.At)
 	}
 	switch v.BackupFault {
 	case "":

@@ -297,9 +297,11 @@ func TestLogIsNotCurrentWithoutALeader(t *testing.T) {
 	withOperator(t, 1, func(o *operator) {
 		o.pause(90)
 		o.shows("volume list", "continuous")
+		o.shows("volume list -json", `"State": "continuous"`)
 		o.Servers[0].Crash()
 		o.Servers[1].Crash()
 		o.pause(60)
+		o.shows("volume list -json", `"State": "unknown"`)
 		if got := o.cube("volume status " + o.apps[0].volume).out; !strings.Contains(got, "nothing is stored while") ||
 			strings.Contains(got, "continuous") {
 			t.Errorf("got:\n%s", got)

@@ -25,6 +25,7 @@ func (s *Service) ListVolumes(ctx context.Context, q api.Query) ([]*api.VolumeVi
 			for _, v := range all {
 				if !slices.ContainsFunc(v.Bindings, isHidden) {
 					v.Backups = view.FilterVolumeBackups(p, snapshot.VolumeBackups(v.NodeID, v.Name))
+					v.LastBackup = api.LastBackupOf(v.Backups)
 					v.BackupFault, _ = api.WorstBackupFault(v.Backups, s.replica.Time())
 					v.Rehearsals = view.FilterRehearsals(p, snapshot.Rehearsals(v.NodeID, v.Name))
 				}
