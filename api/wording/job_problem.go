@@ -117,7 +117,10 @@ func whatWouldFit(nearest *api.NodeDiagnosis) string {
 	}
 	action := "Change the task file and run it again, or add a suitable node."
 	first := nearest.Failures[0].Kind
+	isMoving := func(f api.FilterFailure) bool { return reason.Has(f.Seen, reason.VolumeMoving) }
 	switch {
+	case slices.ContainsFunc(nearest.Failures, isMoving):
+		action = "Wait until the move has finished. 'cube volume list' shows its progress."
 	case len(nearest.Failures) == 1 && nearest.Failures[0].Seen == reason.NodeStatus.New(string(api.NodeDown)):
 		action = "Bring the node back: check the machine and its Cube agent."
 	case first == api.FilterReady || first == api.FilterDriver:
