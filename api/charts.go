@@ -44,6 +44,8 @@ type UsagePoint struct {
 type RouteChart struct {
 	Route  string       // see Route.Pattern
 	Points []RoutePoint `json:",omitempty"`
+	// Requests and Errors are the numbers of responses in all points.
+	Requests, Errors int64
 }
 
 // RoutePoint is the traffic during one step.

@@ -11,7 +11,11 @@ type PathReader interface {
 type Paths struct {
 	Slowest []PathTraffic `json:",omitempty"` // by P95
 	Failing []PathTraffic `json:",omitempty"` // by Errors
-	Notes   []string      `json:",omitempty"` // what is missing, and why
+	// MoreFailing is the number of paths with errors that Failing leaves out.
+	MoreFailing int `json:",omitempty"`
+	// Requests and Errors sum up all paths, including those that are not listed.
+	Requests, Errors int64
+	Notes            []string `json:",omitempty"` // what is missing, and why
 }
 
 // PathTraffic sums up the requests for one path on all edges.

@@ -45,6 +45,10 @@ func showPaths(s *cli.Session, f cli.Format, paths *api.Paths) {
 		s.Print("\n")
 		show("Most Failing", paths.Failing)
 	}
+	if paths.MoreFailing > 0 {
+		s.Print(fmt.Sprintf("and %s. In all, %d of %d requests failed\n", cli.CountOf(paths.MoreFailing, "more path"),
+			paths.Errors, paths.Requests))
+	}
 	for _, note := range paths.Notes {
 		fmt.Fprintln(s.Stderr, "Warning: "+cli.Printable(note))
 	}

@@ -191,6 +191,8 @@ func (r *routeSeries) chart() api.RouteChart {
 		sum := r.points[at]
 		out := api.RoutePoint{At: at, Requests: sum.requests, Errors: sum.errors}
 		if t := sum.Traffic; t != nil {
+			c.Requests += int64(history.Requests(t))
+			c.Errors += int64(t.Errors)
 			out.P50 = history.Percentile(t, 0.5)
 			out.P95 = history.Percentile(t, 0.95)
 			out.P99 = history.Percentile(t, 0.99)

@@ -1,6 +1,7 @@
 package charts
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -31,5 +32,15 @@ func TestEdgesAddUpAndSilenceIsNotZero(t *testing.T) {
 	}
 	if len(charts.Notes) != 1 || !strings.Contains(charts.Notes[0], "n4") {
 		t.Errorf("got notes %q", charts.Notes)
+	}
+}
+
+func TestPathsCountWhatTheyLeaveOut(t *testing.T) {
+	sums := map[rpc.PathKey]rpc.Point{}
+	for i := range 26 {
+		sums[rpc.PathKey{Path: "/" + strconv.Itoa(i)}] = rpc.Point{Traffic: &rpc.Traffic{Errors: 2}}
+	}
+	if got := rankPaths(sums); len(got.Failing) != 10 || got.MoreFailing != 16 || got.Errors != 52 {
+		t.Errorf("got %+v", got)
 	}
 }

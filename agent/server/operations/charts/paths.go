@@ -92,5 +92,11 @@ func rankPaths(sums map[rpc.PathKey]rpc.Point) *api.Paths {
 	})
 	failing := slices.DeleteFunc(slices.Clone(all), func(p api.PathTraffic) bool { return p.Errors == 0 })
 	slices.SortStableFunc(failing, func(a, b api.PathTraffic) int { return cmp.Compare(b.Errors, a.Errors) })
-	return &api.Paths{Slowest: all[:min(len(all), rankedPaths)], Failing: failing[:min(len(failing), rankedPaths)]}
+	out := &api.Paths{Slowest: all[:min(len(all), rankedPaths)], Failing: failing[:min(len(failing), rankedPaths)]}
+	out.MoreFailing = len(failing) - len(out.Failing)
+	for _, p := range all {
+		out.Requests += p.Requests
+		out.Errors += p.Errors
+	}
+	return out
 }
