@@ -12,6 +12,8 @@ const (
 	SearchNode     = "node"
 	SearchInstance = "instance"
 	SearchRoute    = "route"
+	SearchTask     = "task"
+	SearchSecret   = "secret"
 )
 
 // SearchResult is an object that matches a search.
@@ -19,6 +21,6 @@ type SearchResult struct {
 	Kind   string
 	Name   string
 	ID     string `json:",omitempty"` // for nodes and instances
-	Job    string `json:",omitempty"` // for instances and routes
+	Job    string `json:",omitempty"` // for tasks, instances and routes
 	Status string `json:",omitempty"` // the status of a job or node, or the phase of an instance
 }

@@ -206,6 +206,10 @@ func TestSearch(t *testing.T) {
 		instance := c.Runs("web", 2, time.Minute)[1]
 		c.Submit(fakeTask("cobweb", "count = 0", `port "http" {}`, `route "web.test" {}`))
 		c.Submit(fakeTask("webshop", "count = 0", `namespace = "shop"`))
+		c.Submit(jobOfTasks(fakeTask("mailer", "count = 0")))
+		if s := (&operator{Cluster: c}).cube("secret set -namespace shop -random password"); s.code != 0 {
+			t.Fatal(s.err)
+		}
 		for i := range 12 {
 			c.Submit(fakeTask(fmt.Sprint("x", i), "count = 0"))
 		}
@@ -230,6 +234,9 @@ func TestSearch(t *testing.T) {
 			{instance.NodeID[:6], "n1", "n1"},
 			{"x", "x0 x1 x2 x3 x4 x5 x6 x7 x8 x9", ""},
 			{"[/%", "", ""},
+			{"http://web.test:8080/cart", "web.test", ""},
+			{"mailer", "mailer", ""},
+			{"password", "shop:password", ""}, // A viewer can't list secrets.
 			{strings.Repeat("x", 300), "invalid", "invalid"},
 		} {
 			if all, shop := search(c.Up(), tc.text), search(viewer, tc.text); all != tc.all || shop != tc.shop {

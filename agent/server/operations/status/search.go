@@ -3,6 +3,7 @@ package status
 import (
 	"cmp"
 	"context"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -27,8 +28,9 @@ func (s *Service) Search(ctx context.Context, text string, q api.Query) ([]api.S
 	return replica.Read(ctx, s.replica, api.Query{Stale: q.Stale}, replica.Lookup[[]api.SearchResult]{
 		Keys: replica.StaticKeys(fsm.WatchKey{Table: fsm.TableAny}),
 		Get: func(snapshot *fsm.Snapshot) ([]api.SearchResult, error) {
-			return slices.Concat(searchJobs(p, snapshot, text), searchNodes(snapshot, text),
-				searchInstances(p, snapshot, text), searchRoutes(p, snapshot, text)), nil
+			return slices.Concat(searchJobs(p, snapshot, text), searchTasks(p, snapshot, text),
+				searchNodes(snapshot, text), searchInstances(p, snapshot, text), searchRoutes(p, snapshot, text),
+				searchSecrets(p, snapshot, text)), nil
 		},
 	})
 }
@@ -42,6 +44,22 @@ func searchJobs(p *api.Permissions, s *fsm.Snapshot, text string) []api.SearchRe
 	}
 	for i, r := range best.results {
 		best.results[i].Status = s.Summary(r.Name).Status
+	}
+	return best.results
+}
+
+// searchTasks leaves out the tasks of runs, which repeat their parent's, and those that are named after their job.
+func searchTasks(p *api.Permissions, s *fsm.Snapshot, text string) []api.SearchResult {
+	best := bestMatches{text: text}
+	for j := range s.Jobs() {
+		if j.Parent != "" || !p.Sees(j.Name) {
+			continue
+		}
+		for _, t := range j.Tasks {
+			if contains(t.Name, text) && t.Name != api.ShortName(j.Name) {
+				best.add(api.SearchResult{Kind: api.SearchTask, Name: t.Name, Job: j.Name})
+			}
+		}
 	}
 	return best.results
 }
@@ -84,10 +102,23 @@ func searchInstances(p *api.Permissions, s *fsm.Snapshot, text string) []api.Sea
 }
 
 func searchRoutes(p *api.Permissions, s *fsm.Snapshot, text string) []api.SearchResult {
+	if pasted, err := url.Parse(text); err == nil && pasted.Host != "" {
+		text = pasted.Hostname()
+	}
 	best := bestMatches{text: text}
 	for r := range s.Routes() {
 		if contains(r.Pattern(), text) && p.Sees(r.Job) {
 			best.add(api.SearchResult{Kind: api.SearchRoute, Name: r.Pattern(), Job: r.Job})
+		}
+	}
+	return best.results
+}
+
+func searchSecrets(p *api.Permissions, s *fsm.Snapshot, text string) []api.SearchResult {
+	best := bestMatches{text: text}
+	for secret := range s.Secrets() {
+		if contains(secret.Name, text) && p.Allows(api.CapSecretUse, api.NamespaceOf(secret.Name)) {
+			best.add(api.SearchResult{Kind: api.SearchSecret, Name: secret.Name})
 		}
 	}
 	return best.results
