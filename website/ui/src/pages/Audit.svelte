@@ -27,7 +27,7 @@
       .filter(([, value]) => value),
   );
   const path = $derived(withQuery('/v1/audit', { ...Object.fromEntries(filter), limit: 10 * size }));
-  const log = compute<AuditPage>((signal) => get(path, signal));
+  const log = compute<AuditPage>((signal) => get(path, signal), { everyMs: 15_000 });
   const command = $derived(['cube audit', ...filter.map(([key, value]) => `-${key} ${shellQuote(value)}`)].join(' '));
 
   let verification = $state.raw<AuditVerification>();

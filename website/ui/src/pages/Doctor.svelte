@@ -14,8 +14,9 @@
   import type { DoctorReport } from '../lib/schema';
 
   const maxSubjects = 10;
-  const report = compute<DoctorReport>((signal) =>
-    slowRequest('GET', '/v1/operator/doctor', undefined, signal).then(JSON.parse),
+  const report = compute<DoctorReport>(
+    (signal) => slowRequest('GET', '/v1/operator/doctor', undefined, signal).then(JSON.parse),
+    { everyMs: Infinity },
   );
 </script>
 

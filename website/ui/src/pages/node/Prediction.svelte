@@ -10,13 +10,8 @@
   let { change, node }: { change: 'down' | 'drain'; node: NodeView } = $props();
 
   const id = $derived(node.ID);
-  // Simulations are expensive, so they are only repeated if the number of instances changes.
-  const instances = $derived(node.Allocations);
   const denied = $derived(denial('read'));
-  const simulation = compute((signal) => {
-    void instances;
-    return denied ? undefined : simulate([{ kind: change, target: id }], signal);
-  });
+  const simulation = compute((signal) => (denied ? undefined : simulate([{ kind: change, target: id }], signal)));
 </script>
 
 {#if denied}
