@@ -25,6 +25,15 @@ export function duration(ms: number): string {
   return seconds < 172_800 ? `${Math.floor(seconds / 3600)}h` : `${Math.floor(seconds / 86_400)}d`;
 }
 
+/** Formats a setting from the API's nanoseconds without rounding, such as "1h30m", as the CLI does. */
+export function interval(nanoseconds: number): string {
+  const seconds = nanoseconds / 1e9;
+  const parts = { h: Math.floor(seconds / 3600), m: Math.floor(seconds / 60) % 60, s: seconds % 60 };
+  return Object.entries(parts)
+    .map(([unit, n]) => (n ? `${n}${unit}` : ''))
+    .join('');
+}
+
 /** Formats the local time of day, such as 14:02:11. */
 export const timeOfDay = (at: string | number) => new Date(at).toLocaleTimeString('en-GB');
 

@@ -12,19 +12,10 @@
   import Status from '../components/Status.svelte';
   import Time from '../components/Time.svelte';
   import { segment, slowRequest, withQuery } from '../lib/api';
-  import { bytes, dateAndTime, duration, plural, sentence } from '../lib/format';
+  import { bytes, dateAndTime, interval, plural, sentence } from '../lib/format';
   import { watch } from '../lib/live.svelte';
   import type { BackupUpdate, VolumeView } from '../lib/schema';
-  import {
-    argumentsFor,
-    fullName,
-    isDeleted,
-    jobsOf,
-    lastGoodBackup,
-    ownerOf,
-    sizeOf,
-    statusOf,
-  } from './volumes/volume';
+  import { argumentsFor, fullName, isDeleted, jobsOf, ownerOf, sizeOf, statusOf } from './volumes/volume';
   import VolumeBackups from './volumes/VolumeBackups.svelte';
 
   let { name }: { name: string } = $props();
@@ -37,7 +28,13 @@
   let working = $state('');
   let error = $state<Error>();
   let finished = $state(0);
-  const changed = $derived([finished, ...copies.map(lastGoodBackup)].join());
+  const changed = $derived([finished, ...copies.flatMap((v) => [v.LastBackup?.At, v.BackupFault])].join());
+
+  let backups = $state<{ isEmpty(): boolean }>();
+  const notBackedUp = $derived.by(() => {
+    if (copies.every(isDeleted)) return 'No node has this volume';
+    return copies.some((v) => v.Backups && v.LastBackup?.State !== 'off') ? '' : 'Backups are off for this volume';
+  });
 
   /** The response has a line for each step, and only the last one says whether the work has succeeded. */
   async function work(route: string, what: string, success: string) {
@@ -64,14 +61,14 @@
       label="Verify backups"
       needs="run"
       job={name}
-      disabled={working}
+      disabled={working || (backups?.isEmpty() ? 'There are no backups' : '')}
       run={() => work('backups/verify', 'Verifying the backups', 'The backups are intact')}
     />
     <Action
       label="Back up now"
       needs="run"
       job={name}
-      disabled={working}
+      disabled={working || notBackedUp}
       run={() => work('backups', 'Backing up', `Backed up ${title}`)}
     />
   {/snippet}
@@ -106,7 +103,7 @@
                 {#if volume.BackupFault}<Status tone="error" status={volume.BackupFault} />{/if}
                 {#each volume.Backups ?? [] as store}
                   {const problem = $derived(store.Damage ?? store.Error ?? store.Log?.Error)}
-                  <p>{store.Every ? `Every ${duration(store.Every / 1e6)}` : 'Only on request,'} to {store.To}</p>
+                  <p>{store.Every ? `Every ${interval(store.Every)}` : 'Only on request,'} to {store.To}</p>
                   {#if store.Log?.Unknown}
                     <p>The database's log isn't stored while the cluster has no leader</p>
                   {:else if store.Log?.Since}
@@ -153,6 +150,6 @@
       <a href={withQuery('/ui/volumes', { search: title })}>Show it on all {plural(copies.length, 'node')}</a>
     {/if}
     <h2>Backups</h2>
-    <VolumeBackups volume={name} {changed} />
+    <VolumeBackups bind:this={backups} volume={name} {changed} />
   </Load>
 </Page>

@@ -6,11 +6,11 @@
   import Load from '../components/Load.svelte';
   import Page from '../components/Page.svelte';
   import Status from '../components/Status.svelte';
-  import Time from '../components/Time.svelte';
   import { watch } from '../lib/live.svelte';
   import { nodeURL, volumeURL } from '../lib/router.svelte';
   import type { VolumeView } from '../lib/schema';
-  import { fullName, isContinuous, lastGoodBackup, ownerOf, sizeOf, statusOf } from './volumes/volume';
+  import LastBackup from './volumes/LastBackup.svelte';
+  import { fullName, ownerOf, sizeOf, statusOf } from './volumes/volume';
 
   const volumes = watch<VolumeView[]>(() => '/v1/volumes');
 </script>
@@ -38,7 +38,7 @@
           <td data-label="Owner"><JobLinks jobs={ownerOf(volume)} /></td>
           <td class="nowrap" data-label="Size">{sizeOf(volume)}</td>
           <td data-label="Last backup">
-            {#if isContinuous(volume)}Continuous{:else}<Time at={lastGoodBackup(volume)} />{/if}
+            {#if volume.LastBackup}<LastBackup of={volume.LastBackup} />{/if}
             {#if volume.BackupFault}<Status pill tone="error" status={volume.BackupFault} />{/if}
           </td>
         {/snippet}

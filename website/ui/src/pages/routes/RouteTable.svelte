@@ -3,7 +3,7 @@
   import Prose from '../../components/Prose.svelte';
   import Time from '../../components/Time.svelte';
   import { now } from '../../lib/clock';
-  import { sentence } from '../../lib/format';
+  import { interval, sentence } from '../../lib/format';
   import type { Route, RouteView } from '../../lib/schema';
   import Backend from './Backend.svelte';
   import MaintenanceButton from './MaintenanceButton.svelte';
@@ -16,7 +16,7 @@
       r.Password && 'password',
       r.From && `only from ${r.From.length > 1 ? `${r.From.length} networks` : r.From[0]}`,
       r.RateLimit && `limit ${r.RateLimit}`,
-      r.Timeout && `timeout ${r.Timeout % 60e9 ? `${r.Timeout / 1e9}s` : `${r.Timeout / 60e9}m`}`,
+      r.Timeout && `timeout ${interval(r.Timeout)}`,
       r.Protocol && `${r.Protocol} backend`,
       r.Sticky && 'sticky',
       r.Compress && 'compressed',

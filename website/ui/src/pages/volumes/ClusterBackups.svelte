@@ -6,26 +6,21 @@
   import Notice from '../../components/Notice.svelte';
   import Prose from '../../components/Prose.svelte';
   import { denial } from '../../lib/access.svelte';
-  import { get } from '../../lib/api';
-  import { compute } from '../../lib/compute.svelte';
-  import { bytes, dateAndTime, duration, plural } from '../../lib/format';
-  import { watch } from '../../lib/live.svelte';
-  import type { BackupList, ClusterStatus } from '../../lib/schema';
+  import { bytes, dateAndTime, interval, plural } from '../../lib/format';
+  import type { Backup } from '../../lib/schema';
   import Stores from './Stores.svelte';
+  import { readStores } from './store_reader.svelte';
 
-  const status = watch<ClusterStatus>(() => '/v1/status');
-  const stores = $derived(status.data?.Backups ?? []);
-  const changed = $derived(stores.map((store) => store.LastVerified).join());
   const denied = $derived(denial('operator'));
-  const list = compute<BackupList>((signal) => {
-    void changed;
-    return denied ? undefined : get('/v1/operator/backups', signal);
-  });
+  const list = readStores<Backup>(
+    () => (denied ? undefined : '/v1/operator/backups'),
+    (stores) => stores.map((store) => store.LastVerified).join(),
+  );
 </script>
 
-{#each stores as { To, Every, Error }}
+{#each list.stores as { To, Every, Error }}
   <Notice tone={Error ? 'error' : 'info'}>
-    Jobs, secrets and settings are backed up to {To} every {duration(Every / 1e6)}.
+    Jobs, secrets and settings are backed up to {To} every {interval(Every)}.
     {#if Error}The latest attempt failed: <Prose text={Error} />{/if}
   </Notice>
 {/each}

@@ -1,4 +1,4 @@
-<!-- The backups of one volume, or of all. They are read from the stores, which is too slow to watch. -->
+<!-- The backups of one volume, or of all. -->
 <script lang="ts">
   import Empty from '../../components/Empty.svelte';
   import HowTo from '../../components/HowTo.svelte';
@@ -6,21 +6,27 @@
   import Status from '../../components/Status.svelte';
   import Time from '../../components/Time.svelte';
   import { namespaceOf, qualified } from '../../lib/access.svelte';
-  import { get, withQuery } from '../../lib/api';
-  import { compute } from '../../lib/compute.svelte';
+  import { withQuery } from '../../lib/api';
   import { bytes, dateAndTime, shortID } from '../../lib/format';
   import { volumeURL } from '../../lib/router.svelte';
-  import type { VolumeBackupList } from '../../lib/schema';
+  import type { VolumeBackup } from '../../lib/schema';
+  import { readStores } from './store_reader.svelte';
   import Stores from './Stores.svelte';
   import { argumentsFor } from './volume';
 
   /** The list is read again when `changed` does. */
-  let { volume, changed }: { volume?: string; changed?: string } = $props();
+  let { volume, changed = '' }: { volume?: string; changed?: string } = $props();
 
-  const list = compute<VolumeBackupList>((signal) => {
-    void changed;
-    return get(withQuery('/v1/volume-backups', { volume }), signal);
-  });
+  const list = readStores<VolumeBackup>(
+    () => withQuery('/v1/volume-backups', { volume }),
+    () => changed,
+  );
+
+  /** Reports whether all stores have answered, and none has a backup. */
+  export function isEmpty(): boolean {
+    const { data } = list.listing;
+    return !!data && !data.Backups?.length && !data.Errors?.length;
+  }
 </script>
 
 <Stores of={list}>

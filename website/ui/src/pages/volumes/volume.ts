@@ -46,12 +46,3 @@ export function statusOf(volume: VolumeView): { tone: Tone; status: string } {
   if (Gone || State === 'missing') return { tone: 'error', status: 'missing' };
   return Claims?.length ? { tone: 'ok', status: 'in use' } : { tone: 'idle', status: 'unused' };
 }
-
-export const lastGoodBackup = ({ Backups = [] }: VolumeView): string | undefined =>
-  Backups.flatMap((store) => (store.LastGood && !store.Damage ? [store.LastGood] : [])).sort(
-    (a, b) => Date.parse(b) - Date.parse(a),
-  )[0];
-
-/** Reports whether a store has the database's log up to the last seconds. */
-export const isContinuous = ({ Backups = [] }: VolumeView) =>
-  Backups.some(({ Log, Damage }) => Log?.Since && !Log.Until && !Log.Unknown && !Damage);
