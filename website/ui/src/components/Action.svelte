@@ -26,7 +26,7 @@
     /** False while the dialog has yet to show what the user would confirm. */
     ready?: boolean;
     onopen?: () => void;
-    /** Performs the action and returns a message for the user. */
+    /** Performs the action and returns a message for the user. It must not choose the action from live data. */
     run: () => Promise<string>;
     children?: Snippet;
   }
@@ -46,7 +46,8 @@
 
   const id = $props.id();
   let dialog = $state<HTMLDialogElement>();
-  let open = $state(false);
+  /** The action of the open dialog. It stays as it was, even if the cluster changes what the button does. */
+  let opened = $state.raw<{ title: string; confirm: string; danger: boolean; run: Props['run']; children: Snippet }>();
   let running = $state(false);
   let error = $state<Error>();
 
@@ -55,21 +56,21 @@
 
   function click() {
     if (obstacle) return toast(obstacle);
-    if (!children) return perform();
+    if (!children) return perform(run);
     onopen?.();
     error = undefined;
-    open = true;
+    opened = { title: title ?? label, confirm: confirm ?? label, danger: look.includes('danger'), run, children };
   }
 
-  async function perform() {
+  async function perform(action: Props['run']) {
     if (running || offline || !ready) return;
     running = true;
     try {
-      toast(await run());
+      toast(await action());
       dialog?.close();
     } catch (e) {
       error = e as Error;
-      if (!open) toast(sentence(error.message));
+      if (!opened) toast(sentence(error.message));
     } finally {
       running = false;
     }
@@ -77,24 +78,24 @@
 
   function submit(event: SubmitEvent) {
     event.preventDefault();
-    perform();
+    perform(opened!.run);
   }
 </script>
 
 <button type="button" class={look} aria-disabled={!!obstacle || running} title={obstacle || undefined} onclick={click}>
-  {label}{running && !open ? '…' : ''}
+  {label}{running && !opened ? '…' : ''}
 </button>
 
-{#if open}
-  <dialog bind:this={dialog} aria-labelledby={id} onclose={() => (open = false)} {@attach (d) => d.showModal()}>
+{#if opened}
+  <dialog bind:this={dialog} aria-labelledby={id} onclose={() => (opened = undefined)} {@attach (d) => d.showModal()}>
     <form class="stack" onsubmit={submit}>
-      <h2 {id}>{title ?? label}</h2>
-      {@render children?.()}
+      <h2 {id}>{opened.title}</h2>
+      {@render opened.children()}
       {#if error}<Failure {error} />{/if}
       <div class="buttons row">
         <button type="button" onclick={() => dialog?.close()}>Cancel</button>
-        <button class={['primary', { danger: look.includes('danger') }]} aria-disabled={running || !!offline || !ready}>
-          {confirm ?? label}
+        <button class={['primary', { danger: opened.danger }]} aria-disabled={running || !!offline || !ready}>
+          {opened.confirm}
         </button>
       </div>
     </form>

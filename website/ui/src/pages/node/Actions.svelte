@@ -37,8 +37,7 @@
     return `Cancelled the drain. ${node.Name} is eligible again.`;
   }
 
-  async function toggleEligibility() {
-    const eligible = node.Ineligible;
+  async function setEligible(eligible: boolean) {
     await post<unknown, EligibilityBody>(`${path}/eligibility`, {
       Eligible: eligible,
       Reason: eligible ? '' : form.reason,
@@ -76,7 +75,7 @@
   needs="node"
   disabled={draining ? 'Cancel the drain first' : ''}
   onopen={reset}
-  run={toggleEligibility}
+  run={node.Ineligible ? () => setEligible(true) : () => setEligible(false)}
   children={node.Ineligible ? undefined : ineligibleForm}
 />
 <Action
