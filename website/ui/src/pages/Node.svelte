@@ -9,6 +9,7 @@
   import RecentEvents from '../components/RecentEvents.svelte';
   import Status from '../components/Status.svelte';
   import Time from '../components/Time.svelte';
+  import { denial } from '../lib/access.svelte';
   import { segment, withQuery } from '../lib/api';
   import { sentence, shellQuote } from '../lib/format';
   import { watch } from '../lib/live.svelte';
@@ -73,9 +74,11 @@
         <Resources {node} />
         {#if node.State === 'ready' || node.State === 'ineligible'}
           <Card title="If this node fails">
-            {#snippet actions()}<a class="small" href={withQuery('/ui/sim', { down: name })}>
-                Show where instances would go
-              </a>{/snippet}
+            {#snippet actions()}
+              {#if !denial('read')}
+                <a class="small" href={withQuery('/ui/sim', { down: name })}>Show where instances would go</a>
+              {/if}
+            {/snippet}
             <Prediction change="down" {node} />
           </Card>
         {/if}

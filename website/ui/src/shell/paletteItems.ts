@@ -1,4 +1,5 @@
 // Decides what the palette offers for a search text.
+import { denial } from '../lib/access.svelte';
 import { withQuery } from '../lib/api';
 import { shortID } from '../lib/format';
 import { preferences, type Theme } from '../lib/preferences.svelte';
@@ -50,7 +51,8 @@ function itemFor({ Kind, Name: label, ID = '', Job = '', Status: status }: Searc
 
 function actionsFor({ Kind, Name, ID = '', Status }: SearchResult): Item[] {
   const action = (label: string, target: string) => ({ group: 'Actions', label, target });
-  if (Kind === 'node') return [action(`What if ${Name} goes down?`, withQuery('/ui/sim', { down: Name }))];
+  if (Kind === 'node' && !denial('read'))
+    return [action(`What if ${Name} goes down?`, withQuery('/ui/sim', { down: Name }))];
   if (Kind === 'instance' && Status === 'running') return [action(`Open a terminal in ${Name}`, terminalURL(ID))];
   if (Kind !== 'job') return [];
   return [

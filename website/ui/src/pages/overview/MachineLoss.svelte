@@ -3,6 +3,7 @@
   import Card from '../../components/Card.svelte';
   import Prose from '../../components/Prose.svelte';
   import Status from '../../components/Status.svelte';
+  import { denial } from '../../lib/access.svelte';
   import { withQuery } from '../../lib/api';
   import type { LossForecast, MachineLoss } from '../../lib/schema';
   import type { Tone } from '../../lib/tone';
@@ -29,7 +30,7 @@
           </div>
           {#if machine.Alone}
             <a class="button small" href="/docs/nodes#add-a-machine">Add a machine</a>
-          {:else if machine.NodeID}
+          {:else if machine.NodeID && !denial('read')}
             <a
               class="button small"
               href={withQuery('/ui/sim', { down: machine.Name })}

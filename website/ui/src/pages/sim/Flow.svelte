@@ -35,7 +35,7 @@
 </script>
 
 {#if flow.boxes.length > 0}
-  <Card title="Where instances would go">
+  <Card title="Where instances would go{simulation.Servers ? ' once the servers are back' : ''}">
     <div bind:clientWidth={width}>
       <svg width="100%" height={flow.height} role="img" aria-label="Flow of instances, also shown in the tables below">
         {#each flow.ribbons as ribbon}
@@ -45,9 +45,10 @@
         {/each}
         {#each flow.boxes as box}
           {const before = $derived(box.column === (narrow ? 2 : 0))}
-          {const x = $derived(xOf(box) + (before ? -10 : bar + 10))}
+          {const centered = $derived(narrow && box.column === 1)}
+          {const x = $derived(xOf(box) + (centered ? bar / 2 : before ? -10 : bar + 10))}
           {const y = $derived(box.y + box.height / 2)}
-          <g text-anchor={before ? 'end' : 'start'}>
+          <g text-anchor={centered ? 'middle' : before ? 'end' : 'start'}>
             <rect
               x={xOf(box)}
               y={box.y}
@@ -79,6 +80,10 @@
   }
   text {
     pointer-events: none;
+    paint-order: stroke;
+    stroke: var(--surface);
+    stroke-width: 3px;
+    stroke-linejoin: round;
   }
   .label {
     fill: var(--text);

@@ -14,17 +14,17 @@
     ...tasksOf(simulation).flatMap((task) => task.Reasons ?? []),
   ]);
   const data = $derived(simulation.Data ?? []);
-  const tone = $derived(simulation.Missing > 0 ? 'error' : data.length > 0 ? 'warning' : 'ok');
+  const tone = $derived(simulation.Missing > 0 || simulation.Servers ? 'error' : data.length > 0 ? 'warning' : 'ok');
 </script>
 
 <Notice tone={calm && tone !== 'ok' ? 'info' : tone}>
   <div class="stack tight">
     <strong>{simulation.Summary}</strong>
+    {#each simulation.Notes ?? [] as note}<p><Prose text={note} /></p>{/each}
     {#each reasons.slice(0, maxReasons) as reason}<p><Prose text={reason} /></p>{/each}
     {#if reasons.length > maxReasons}<p class="muted">And {plural(reasons.length - maxReasons, 'more reason')}</p>{/if}
     {#if data.length > 0}<strong>Data, if the disk is lost too</strong>{/if}
     {#each data.slice(0, maxReasons) as volume}<p>{volume.NodeName}: {volume.Summary}</p>{/each}
     {#if data.length > maxReasons}<p class="muted">And {plural(data.length - maxReasons, 'more volume')}</p>{/if}
-    {#each simulation.Notes ?? [] as note}<p class="muted">{note}</p>{/each}
   </div>
 </Notice>
