@@ -17,6 +17,7 @@
   import RecentEvents from '../components/RecentEvents.svelte';
 
   const status = watch<ClusterStatus>(() => '/v1/status');
+  let sites = $state<{ withErrors(): string[] }>();
 </script>
 
 <Page title="Overview" command="cube cluster status">
@@ -27,7 +28,7 @@
   <Load of={status}>
     {#snippet children(status)}
       {#if status.Problems?.length || (status.Jobs.Total > 0 && status.Nodes.Total > 0)}
-        <Problems {status} />
+        <Problems {status} sitesWithErrors={sites?.withErrors() ?? []} />
       {:else if status.Nodes.Total === 0}
         <Card>
           <Empty title="Add your first node">
@@ -43,7 +44,7 @@
           </Empty>
         </Card>
       {/if}
-      <Sites />
+      <Sites bind:this={sites} />
       <Counts {status} />
       <MachineLoss forecast={status.IfMachineDies} />
       <div class="details">

@@ -10,19 +10,24 @@
   import type { ClusterStatus } from '../../lib/schema';
   import { socket } from '../../lib/socket.svelte';
 
-  let { status }: { status: ClusterStatus } = $props();
+  let { status, sitesWithErrors }: { status: ClusterStatus; sitesWithErrors: string[] } = $props();
 
   const problems = $derived(status.Problems ?? []);
   const total = $derived(problems.length + (status.MoreProblems ?? 0));
   const outdated = $derived(socket.state !== 'live' || unconfirmed.size > 0);
+  const [tone, icon, headline] = $derived.by(() => {
+    if (outdated) return ['warning', 'busy', 'No problems as of the last update'] as const;
+    if (sitesWithErrors.length === 0) return ['ok', 'check', 'No problems'] as const;
+    return ['warning', 'warning', `No alarm, but requests to ${sitesWithErrors.join(', ')} have failed`] as const;
+  });
 </script>
 
 {#if total === 0}
   <Card>
     <div class="fine">
-      <span class={['badge', outdated ? 'warning' : 'ok']}><Icon name={outdated ? 'busy' : 'check'} size={20} /></span>
+      <span class={['badge', tone]}><Icon name={icon} size={20} /></span>
       <div>
-        <h2>{outdated ? 'No problems as of the last update' : 'No problems'}</h2>
+        <h2>{headline}</h2>
         <p class="muted">
           {plural(status.Phases.Running, 'instance')} running on {plural(status.Nodes.Total, 'node')}.
         </p>
@@ -93,6 +98,7 @@
   .fine {
     display: flex;
     align-items: center;
+    overflow-wrap: anywhere;
     gap: var(--space-4);
   }
   [data-row] {

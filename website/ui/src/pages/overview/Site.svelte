@@ -2,36 +2,28 @@
   import Icon from '../../components/Icon.svelte';
   import Status from '../../components/Status.svelte';
   import Time from '../../components/Time.svelte';
-  import { get } from '../../lib/api';
-  import { compute } from '../../lib/compute.svelte';
   import { watch } from '../../lib/live.svelte';
   import { jobURL } from '../../lib/router.svelte';
   import type { Charts, JobOverview, RouteView } from '../../lib/schema';
   import { jobPath } from '../job/paths';
   import Backend from '../routes/Backend.svelte';
+  import { chartOf, hasManyErrors } from './traffic';
 
-  let { route }: { route: RouteView } = $props();
+  /** `charts` are those of the route's job. They are null if they can't be read. */
+  let { route, charts }: { route: RouteView; charts?: Charts | null } = $props();
 
-  const refreshMs = 15_000;
   const rounded = new Intl.NumberFormat('en', { maximumSignificantDigits: 2 }).format;
 
   const name = $derived(route.Job);
   const job = watch<JobOverview>(() => jobPath(name, 'overview'));
-  const charts = compute((signal) => get<Charts>(jobPath(name, 'charts', { last: '15m' }), signal));
-  const refresh = () => document.hidden || charts.pending || charts.refresh();
-  $effect(() => {
-    const timer = setInterval(refresh, refreshMs);
-    return () => clearInterval(timer);
-  });
 
-  const points = $derived(charts.data?.Routes?.find((r) => r.Route === route.Name)?.Points ?? []);
-  const requests = $derived(points.reduce((sum, p) => sum + p.Requests, 0));
-  const errors = $derived(points.reduce((sum, p) => sum + p.Errors, 0));
+  const missing = $derived(charts === undefined ? '…' : 'unknown');
+  const chart = $derived(chartOf(route, charts));
+  const points = $derived(chart?.Points ?? []);
+  const rate = $derived(points.reduce((sum, p) => sum + p.Requests, 0));
   const peak = $derived(Math.max(...points.map((p) => p.Requests)));
   const curve = $derived(points.map((p, i) => `${(64 * i) / (points.length - 1)},${17 - (16 * p.Requests) / peak}`));
 </script>
-
-<svelte:document onvisibilitychange={refresh} />
 
 <tr data-row>
   <th scope="row">
@@ -41,21 +33,24 @@
   </th>
   <Backend of={route} />
   <td data-label="Requests">
-    {#if points.length === 0}<span class="muted">{charts.at ? 'unknown' : '…'}</span>
+    {#if points.length === 0}<span class="muted">{missing}</span>
     {:else}
-      <span class="nowrap">{rounded((60 * requests) / points.length)}/min</span>
+      <span class="nowrap">{rounded((60 * rate) / points.length)}/min</span>
       {#if peak > 0 && points.length > 1}<svg width="64" height="18" aria-hidden="true">
           <polyline points={curve.join(' ')} />
         </svg>{/if}
-      {#if charts.data?.Notes}<a class="tag" href={jobURL(name, 'charts')}>incomplete</a>{/if}
+      {#if charts?.Notes}<a class="tag" href={jobURL(name, 'charts')}>incomplete</a>{/if}
     {/if}
   </td>
   <td data-label="Errors">
-    {#if errors > 0}
+    {#if chart?.Errors}
       <a href={jobURL(name, 'requests')}>
-        <Status status="{rounded((100 * errors) / requests)}%" tone={errors < requests / 100 ? 'warning' : 'error'} />
+        <Status
+          status="{rounded((100 * chart.Errors) / chart.Requests)}%"
+          tone={hasManyErrors(chart) ? 'error' : 'warning'}
+        />
       </a>
-    {:else}<span class="muted">{points.length > 0 ? 'none' : charts.at ? 'unknown' : '…'}</span>{/if}
+    {:else}<span class="muted">{points.length > 0 ? 'none' : missing}</span>{/if}
   </td>
   <td class="wide">
     {#if job.data}

@@ -7,6 +7,7 @@
 
   let { of, redirect }: { of: RouteView | ServiceView; redirect?: string } = $props();
 
+  const troubles = { failing: 'Requests fail', down: 'Down', degraded: 'Dependency down' };
   const { Healthy, Total } = $derived(of.Counts);
 </script>
 
@@ -26,8 +27,8 @@
     <Status status="In maintenance" tone="warning" />
   {:else if 'Stopped' in of}
     <Status status="Job stopped" tone="idle" />
-  {:else if 'Failure' in of}
-    <Status status="Requests fail" tone="error" />
+  {:else if 'Trouble' in of && of.Trouble}
+    <Status status={troubles[of.Trouble]} tone="error" />
   {:else if redirect}
     <span class="muted">Redirects to {redirect}</span>
   {:else if of.Counts.Unknown}
