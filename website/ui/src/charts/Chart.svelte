@@ -1,10 +1,10 @@
-<!-- One chart. Its legend has the values under the pointer, or else the latest ones and the period's peak. -->
+<!-- One chart. Its legend has the values under the pointer, or else the latest ones, or the period's peak or total. -->
 <script lang="ts">
   import { MediaQuery } from 'svelte/reactivity';
-  import { timeOfDay } from '../lib/format';
+  import { number, timeOfDay } from '../lib/format';
   import { preferences } from '../lib/preferences.svelte';
   import type { ChartMark } from '../lib/schema';
-  import type { Kind, Line, Point } from './kinds';
+  import type { Kind, Line, Point, Totals } from './kinds';
   import { createPlot } from './plot';
 
   interface Props {
@@ -13,8 +13,9 @@
     times: number[];
     points: Point[];
     marks: ChartMark[];
+    totals?: Totals;
   }
-  let { kind, subject, times, points, marks }: Props = $props();
+  let { kind, subject, times, points, marks, totals }: Props = $props();
 
   const dark = new MediaQuery('prefers-color-scheme: dark');
   let pointedAt = $state<number>();
@@ -23,7 +24,8 @@
   const latest = $derived(having(kind.lines[0].field).at(-1));
   const shown = $derived(pointedAt ? points.find((p) => p.At === pointedAt) : latest);
 
-  function legend({ field, highest }: Line): string {
+  function legend({ field, highest, total }: Line): string {
+    if (total && totals && !pointedAt) return `${number(totals[total])} in this period`;
     if (highest && !pointedAt) return `${kind.format(Math.max(...having(field).map((p) => p[field]!)))} in this period`;
     return shown?.[field] === undefined ? 'no data' : kind.format(shown[field]);
   }

@@ -10,7 +10,7 @@
   import type { ChartMark, Charts } from '../lib/schema';
   import Choices from '../pages/job/Choices.svelte';
   import Chart from './Chart.svelte';
-  import { nodeKinds, routeKinds, taskKinds, type Kind, type Point } from './kinds';
+  import { nodeKinds, routeKinds, taskKinds, type Kind, type Point, type Totals } from './kinds';
   import { markSymbols } from './plot';
 
   let { path }: { path: string } = $props();
@@ -41,11 +41,19 @@
   });
 </script>
 
-{#snippet card(title: string, subject: string, hint: string, kinds: Kind[], points: Point[], marks: ChartMark[])}
+{#snippet card(
+  title: string,
+  subject: string,
+  hint: string,
+  kinds: Kind[],
+  points: Point[],
+  marks: ChartMark[],
+  totals?: Totals,
+)}
   <Card {title}>
     {#snippet actions()}<span class="small muted">{hint}</span>{/snippet}
     <div class="pair">
-      {#each kinds as kind}<Chart {kind} {subject} {times} {points} {marks} />{/each}
+      {#each kinds as kind}<Chart {kind} {subject} {times} {points} {marks} {totals} />{/each}
     </div>
   </Card>
 {/snippet}
@@ -54,8 +62,8 @@
 <Load of={live}>
   {#snippet children(charts)}
     {#each charts.Notes ?? [] as note}<Notice>{note}</Notice>{/each}
-    {#each charts.Routes ?? [] as { Route, Points = [] } (Route)}
-      {@render card(`Route ${Route}`, Route, 'All edges', routeKinds, Points, marks)}
+    {#each charts.Routes ?? [] as { Route, Points = [], ...totals } (Route)}
+      {@render card(`Route ${Route}`, Route, 'All edges', routeKinds, Points, marks, totals)}
     {/each}
     {#each charts.Usage as { Task, Part, Points = [] } (`${Task}/${Part}`)}
       {#if Task}

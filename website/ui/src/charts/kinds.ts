@@ -1,9 +1,11 @@
 // What each chart shows.
 import { cores, mebibytes } from '../lib/format';
-import type { RoutePoint, UsagePoint } from '../lib/schema';
+import type { RouteChart, RoutePoint, UsagePoint } from '../lib/schema';
 
 /** A point has no value for what wasn't measured. Times are Unix seconds. */
 export type Point = Pick<UsagePoint, 'At'> & Partial<UsagePoint & RoutePoint>;
+
+export type Totals = Pick<RouteChart, 'Requests' | 'Errors'>;
 
 export interface Line {
   field: keyof Point;
@@ -13,6 +15,8 @@ export interface Line {
   dashed?: boolean;
   /** The legend shows the period's highest value instead of the latest one. */
   highest?: boolean;
+  /** The legend shows this total of the route instead of the latest value. */
+  total?: keyof Totals;
 }
 
 export interface Kind {
@@ -54,8 +58,8 @@ export const routeKinds: Kind[] = [
   {
     title: 'Requests',
     lines: [
-      { field: 'Requests', label: 'All', color: 'accent' },
-      { field: 'Errors', label: 'Errors (5xx)', color: 'error' },
+      { field: 'Requests', label: 'All', color: 'accent', total: 'Requests' },
+      { field: 'Errors', label: 'Errors (5xx)', color: 'error', total: 'Errors' },
     ],
     format: (rate) => `${short(rate)}/s`,
   },

@@ -4,7 +4,7 @@
   import Empty from '../../components/Empty.svelte';
   import Load from '../../components/Load.svelte';
   import Notice from '../../components/Notice.svelte';
-  import { number } from '../../lib/format';
+  import { number, plural } from '../../lib/format';
   import { watch } from '../../lib/live.svelte';
   import type { JobOverview, Paths, PathTraffic } from '../../lib/schema';
   import { jobPath } from './paths';
@@ -14,8 +14,9 @@
   const paths = watch<Paths>(() => jobPath(name, 'paths'));
 </script>
 
-{#snippet ranking(title: string, rows: PathTraffic[])}
+{#snippet ranking(title: string, rows: PathTraffic[], note: string)}
   <Card {title} flush>
+    {#snippet actions()}<span class="small muted">{note}</span>{/snippet}
     <table aria-label={title}>
       <thead>
         <tr>
@@ -40,11 +41,14 @@
 {/snippet}
 
 <Load of={paths}>
-  {#snippet children({ Slowest, Failing, Notes = [] })}
+  {#snippet children({ Slowest, Failing, MoreFailing = 0, Requests, Errors, Notes = [] })}
     {#each Notes as note}<Notice>{note}</Notice>{/each}
-    {#if Failing}{@render ranking('Most failing paths', Failing)}{/if}
+    {#if Failing}
+      {const all = $derived(`${plural(Errors, 'error')} on ${plural(Failing.length + MoreFailing, 'path')}`)}
+      {@render ranking('Most failing paths', Failing, MoreFailing ? `The worst ${Failing.length}, of ${all}` : all)}
+    {/if}
     {#if Slowest}
-      {@render ranking('Slowest paths', Slowest)}
+      {@render ranking('Slowest paths', Slowest, `${plural(Requests, 'request')} on all paths`)}
       <p class="muted small">
         The last 30 to 60 minutes, without responses that have the status 404. Times are estimates, and end when the
         response begins.
