@@ -10,9 +10,9 @@
   import ConnectionBar from './ConnectionBar.svelte';
   import Header from './Header.svelte';
   import { pageAt } from './pages';
+  import Palette from './Palette.svelte'; // Not lazy: keys that were typed during its download would be shortcuts.
   import { shortcutHandler } from './shortcuts';
 
-  const loadPalette = () => import('./Palette.svelte');
   const loadShortcuts = () => import('./ShortcutList.svelte');
 
   let main: HTMLElement;
@@ -50,7 +50,7 @@
   {#key pageKey}<Lazy {load} {...page.props} />{/key}
 </main>
 
-{#if overlay}<Lazy load={overlay === 'palette' ? loadPalette : loadShortcuts} {onclose} />{/if}
+{#if overlay === 'palette'}<Palette {onclose} />{:else if overlay}<Lazy load={loadShortcuts} {onclose} />{/if}
 
 <style>
   main {

@@ -40,6 +40,10 @@ function itemFor({ Kind, Name: label, ID = '', Job = '', Status: status }: Searc
   switch (Kind) {
     case 'job':
       return { group: 'Jobs', label, status, target: jobURL(label) };
+    case 'task':
+      return { group: 'Tasks', label, detail: `in ${Job}`, target: jobURL(Job) };
+    case 'secret':
+      return { group: 'Secrets', label, target: withQuery('/ui/secrets', { search: label }) };
     case 'node':
       return { group: 'Nodes', label, status, target: nodeURL(label) };
     case 'instance':
