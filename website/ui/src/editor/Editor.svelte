@@ -127,7 +127,9 @@
     try {
       return leave(await review.submit());
     } catch (e) {
-      await explainRefusal(e as ApiError);
+      const error = e as ApiError;
+      await explainRefusal(error);
+      if (error.temporary) return `${sentence(error.message)}. The new plan will show whether the file was submitted.`;
       return conflict ? 'Nothing was submitted because the job has changed' : 'The file was rejected';
     } finally {
       submitting = false;

@@ -2,6 +2,7 @@
 // running it would change.
 import { denial } from '../lib/access.svelte';
 import { ApiError, post } from '../lib/api';
+import { retryMs } from '../lib/compute.svelte';
 import type {
   ErrorDetail,
   Forecast,
@@ -70,7 +71,7 @@ export class Review {
     this.#started = this.pending = true;
     const result = await this.#ask(signal).catch((error) => this.#failure(error));
     if (signal.aborted) return;
-    this.result = result;
+    this.#show(result);
     this.pending = false;
     this.#shownIndex = result.forecast?.CheckIndex ?? this.#shownIndex;
   }
@@ -90,7 +91,15 @@ export class Review {
 
   /** Shows an error from another request about the draft. */
   report(error: ApiError) {
-    this.result = this.#failure(error);
+    this.#show(this.#failure(error));
+  }
+
+  /** Checks again by itself if the error is not about the draft. */
+  #show(result: Result) {
+    this.result = result;
+    if (!result.error?.temporary) return;
+    clearTimeout(this.#timer);
+    this.#timer = window.setTimeout(() => this.check(), retryMs);
   }
 
   async #ask(signal: AbortSignal): Promise<Result> {

@@ -13,6 +13,11 @@ export class ApiError extends Error {
   ) {
     super(message);
   }
+
+  /** Whether the error says nothing about the request, so that the same one may succeed later. */
+  get temporary(): boolean {
+    return ['unreachable', 'no_leader', 'not_leader', 'unavailable', 'unknown', 'busy'].includes(this.code);
+  }
 }
 
 // This is longer than a server waits for a leader, so that the server's own explanation arrives first.

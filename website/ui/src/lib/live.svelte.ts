@@ -37,7 +37,6 @@ function remember(path: string, body: unknown) {
 export const forgetResponses = () => recent.clear();
 
 const noLeader = ['no_leader', 'not_leader'];
-const temporary = [...noLeader, 'unavailable', 'unknown', 'busy'];
 const withoutQuery = (path = '') => path.split('?')[0];
 
 /**
@@ -56,14 +55,14 @@ export function watch<T>(getPath: () => string | undefined): Live<T> {
 
   /** `remembered` is the time of the data on screen, if this subscription hasn't delivered it. */
   function receive(path: string, message: SubscriptionMessage, remembered?: number) {
-    const code = message.Error?.Code ?? '';
+    const error = message.Error && new ApiError(message.Error.Code, message.Error.Message);
     clearTimeout(grace);
-    if (message.Stale || noLeader.includes(code)) doubt(path, 'No leader is responding', remembered);
-    else if (temporary.includes(code) && live.data !== undefined) doubt(path, message.Error!.Message, remembered);
+    if (message.Stale || noLeader.includes(error?.code ?? '')) doubt(path, 'No leader is responding', remembered);
+    else if (error?.temporary && live.data !== undefined) doubt(path, error.message, remembered);
     else unconfirmed.delete(path);
 
-    live.error = message.Error && new ApiError(message.Error.Code, message.Error.Message);
-    if (temporary.includes(code)) return;
+    live.error = error;
+    if (error?.temporary) return;
     live.data = message.Body as T;
     remember(path, message.Body);
   }
