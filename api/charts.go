@@ -44,7 +44,7 @@ type UsagePoint struct {
 type RouteChart struct {
 	Route  string       // see Route.Pattern
 	Points []RoutePoint `json:",omitempty"`
-	// Requests and Errors are the numbers of responses in all points.
+	// The number of responses and of errors in the whole period.
 	Requests, Errors int64
 }
 

@@ -13,7 +13,7 @@ type Paths struct {
 	Failing []PathTraffic `json:",omitempty"` // by Errors
 	// MoreFailing is the number of paths with errors that Failing leaves out.
 	MoreFailing int `json:",omitempty"`
-	// Requests and Errors sum up all paths, including those that are not listed.
+	// The number of responses and of errors on all paths, including those that are not listed.
 	Requests, Errors int64
 	Notes            []string `json:",omitempty"` // what is missing, and why
 }

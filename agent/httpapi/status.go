@@ -29,7 +29,7 @@ func (h *handler) statusRoutes(service api.StatusReader) []Route {
 		signature: service.Diagnose, query: "ignore:array",
 		handler: diagnose(service),
 	}, {
-		Pattern: "GET /v1/search", summary: "Search jobs, nodes, instances and routes",
+		Pattern: "GET /v1/search", summary: "Search jobs, tasks, nodes, instances, routes and the names of secrets",
 		Capability: api.CapRead, Scope: ScopeFiltered, Action: "cluster.search",
 		signature: service.Search, query: "q stale:boolean", neverBlocks: true,
 		handler: search(service),

@@ -15,7 +15,7 @@ func PlainSimulation(s *api.Simulation) {
 	s.Summary = simulationSummary(s)
 	s.Notes = serverLossLines(s.Servers, "No server is left")
 	if s.Servers != "" {
-		s.Notes = append(s.Notes, "Once the servers are back, "+lowerFirst(s.Summary))
+		s.Notes = append(s.Notes, "Once the cluster is rebuilt, "+lowerFirst(s.Summary))
 		s.Summary = "Nothing would move: the cluster would have no leader"
 	}
 	if s.Waiting > 0 {

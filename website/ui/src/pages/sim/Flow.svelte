@@ -35,7 +35,7 @@
 </script>
 
 {#if flow.boxes.length > 0}
-  <Card title="Where instances would go{simulation.Servers ? ' once the servers are back' : ''}">
+  <Card title="Where instances would go{simulation.Servers ? ' once the cluster is rebuilt' : ''}">
     <div bind:clientWidth={width}>
       <svg width="100%" height={flow.height} role="img" aria-label="Flow of instances, also shown in the tables below">
         {#each flow.ribbons as ribbon}
@@ -80,6 +80,8 @@
   }
   text {
     pointer-events: none;
+  }
+  [text-anchor='middle'] text {
     paint-order: stroke;
     stroke: var(--surface);
     stroke-width: 3px;

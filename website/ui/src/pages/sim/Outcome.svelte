@@ -35,7 +35,7 @@
 <div role="status"><Verdict {simulation} maxReasons={10} /></div>
 <Flow {simulation} />
 {#if tasks.length > 0}
-  <Card title="Tasks{simulation.Servers ? ', once the servers are back' : ''}" flush>
+  <Card title="Tasks{simulation.Servers ? ', once the cluster is rebuilt' : ''}" flush>
     <table aria-label="Tasks">
       <thead><tr><th>Task</th><th>Instances</th><th>From</th><th>To</th></tr></thead>
       <tbody>
