@@ -207,9 +207,8 @@ func TestSearch(t *testing.T) {
 		c.Submit(fakeTask("cobweb", "count = 0", `port "http" {}`, `route "web.test" {}`))
 		c.Submit(fakeTask("webshop", "count = 0", `namespace = "shop"`))
 		c.Submit(jobOfTasks(fakeTask("mailer", "count = 0")))
-		if s := (&operator{Cluster: c}).cube("secret set -namespace shop -random password"); s.code != 0 {
-			t.Fatal(s.err)
-		}
+		_, err := c.Up().SetSecret(t.Context(), "shop:password", []byte("hunter22"), api.WriteMeta{})
+		c.Servers[0].check(err)
 		for i := range 12 {
 			c.Submit(fakeTask(fmt.Sprint("x", i), "count = 0"))
 		}

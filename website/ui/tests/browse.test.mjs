@@ -124,7 +124,6 @@ test('the palette works with the keyboard alone', async (t) => {
     // A closed dialog loses its role at once, but the page only learns of that in a later event.
     await page.locator('dialog[aria-label=Search]').waitFor({ state: 'detached' });
     await page.keyboard.press('/');
-    await field.and(page.locator(':focus')).waitFor();
     await page.keyboard.type(text);
   };
   await loaded(page);
@@ -146,6 +145,12 @@ test('the palette works with the keyboard alone', async (t) => {
   await search('dark theme');
   await page.keyboard.press('Enter');
   await page.locator('html[data-theme=dark]').waitFor();
+
+  await cluster.cube('secret', 'set', '-from-file', `stripe-key=${await cluster.write('value', 'x')}`);
+  await search('stripe');
+  await page.getByRole('group', { name: 'Secrets' }).getByRole('option', { name: 'stripe-key' }).waitFor();
+  await checkPage(page, 'palette-secret');
+  await page.keyboard.press('Escape');
 
   await search('n1');
   await page.keyboard.press('Enter');

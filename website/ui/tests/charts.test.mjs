@@ -55,6 +55,7 @@ test('charts show traffic, usage and a kill, and name what is missing', async (t
   const chart = (name, text) => page.getByRole('figure', { name }).getByRole('img', { name: text });
   await page.getByRole('link', { name: 'Charts' }).click();
   await chart('Requests of shop.test', /Errors \(5xx\): [^,]*[1-9]/).waitFor();
+  await page.getByText(/Errors \(5xx\) [1-9]\d* in this period/).waitFor();
   await chart('Latency of shop.test', /Median: \d/).waitFor();
   await chart('Memory of shop', /Limit: 64 MiB/).waitFor();
   const marks = page.getByRole('list', { name: 'Deployments and kills' });
@@ -74,6 +75,7 @@ test('charts show traffic, usage and a kill, and name what is missing', async (t
   await checkPage(page, 'overview-sites');
   await site.getByRole('link', { name: '%' }).click();
   await page.getByRole('table', { name: 'Most failing paths' }).getByText('GET shop.test/healthz').waitFor();
+  await page.getByText(/\d+ errors? on 1 path/).waitFor();
   await checkPage(page, 'requests');
   const paths = await cluster.cube('route', 'paths', 'shop');
   assert.match(paths, /^GET shop.test\/healthz +\d+ /m);

@@ -162,6 +162,17 @@ test('a new file does not overwrite a job that was created after the plan', asyn
   await page.locator('.cm-deletedChunk').getByText('priority').waitFor();
 });
 
+test('a lost request is not called a rejection, and the plan comes back', async (t) => {
+  const page = await open(t, cluster, '/ui/run');
+  await replaceText(page, taskFile('lost'));
+  await planSays(page, 'task "lost"');
+  await page.route('**/v1/jobs', (route) => route.abort());
+  await runButton(page).click();
+  await page.getByText('The agent did not respond. The new plan will show').waitFor();
+  await checkPage(page, 'run-no-answer');
+  await planSays(page, 'task "lost"');
+});
+
 test('a draft survives signing out, but its sensitive values do not', async (t) => {
   const variables = 'variable "key" { sensitive = true }\nvariable "region" { description = "Where to run" }\n';
   const source = variables + taskFile('one', 'env = { KEY = var.key, REGION = var.region }') + taskFile('two');

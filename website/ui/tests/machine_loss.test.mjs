@@ -5,6 +5,30 @@ import { checkPage, loaded, open } from './harness/browser.mjs';
 import { startCluster } from './harness/cluster.mjs';
 import { helloImage } from './harness/programs.mjs';
 
+test('with two servers, the overview, What if and the CLI agree that nothing would move', async (t) => {
+  const cluster = await startCluster({ servers: 2, both: true });
+  t.after(() => cluster.stop());
+  await cluster.run(`
+    task "storefront-web" {
+      image = "${await helloImage()}"
+      count = 2
+      constraint { distinct_hosts = true }
+      update { min_healthy_time = "0s" }
+    }`);
+  const page = await open(t, cluster, '/ui/');
+  const majority = page.getByText('The servers lose their majority');
+  await majority.first().waitFor();
+  await page.getByRole('link', { name: 'Simulate losing s2' }).click();
+  const summary = 'Nothing would move: the cluster would have no leader';
+  await page.getByText(summary).waitFor();
+  await majority.waitFor();
+  await checkPage(page, 'sim-no-majority');
+  await assert.rejects(cluster.cube('sim', 'node-down', 's2'), { code: 1, stdout: new RegExp(`^${summary}`) });
+  await page.goto(`${cluster.server.url}/ui/nodes/s2`);
+  await page.getByText(summary).waitFor();
+  await checkPage(page, 'node-no-majority');
+});
+
 test('the overview has the forecast, and nothing is called running without a leader', async (t) => {
   const cluster = await startCluster({ servers: 3, clients: 2 });
   t.after(() => cluster.stop());

@@ -6,6 +6,7 @@ import path from 'node:path';
 import { after, before, test } from 'node:test';
 import { checkPage, open } from './harness/browser.mjs';
 import { eventually, startCluster } from './harness/cluster.mjs';
+import { exec } from './harness/programs.mjs';
 
 const task = (name, script, more = '') => `task "${name}" {
   driver  = "raw_exec"
@@ -27,7 +28,7 @@ async function goTo(page, name) {
 let cluster, store;
 before(async () => {
   store = await fs.mkdtemp(path.join(os.tmpdir(), 'cube-ui-store-'));
-  cluster = await startCluster({ clients: 1, settings: `backup { to = "${store}" }` });
+  cluster = await startCluster({ clients: 1, settings: `backup {\n to = "${store}"\n every = "90m"\n}` });
   await cluster.submit(
     task('db', 'echo rows > $CUBE_VOLUME_DATA/rows; exec sleep 3600', 'volume "data" {\n backup {}\n}'),
   );
@@ -129,7 +130,42 @@ test('a volume is backed up, and the backups say how to restore them', async (t)
   await row(page, /2 jobs, 1 node/)
     .first()
     .waitFor();
+  await page.getByText('every 1h30m').waitFor();
   await checkPage(page, 'backups-cluster');
+});
+
+test('the backups follow a store that stops, hangs and returns', async (t) => {
+  const marker = path.join(store, '.cube-store');
+  const id = await fs.readFile(marker);
+  await fs.rename(marker, `${marker}.away`); // as if the disk were not mounted
+  const page = await open(t, cluster, '/ui/backups');
+  const failure = page.getByText(/disk is not mounted/);
+  await failure.waitFor();
+  await checkPage(page, 'backups-store-stopped');
+
+  // The server reads this file before any other. A pipe blocks it as a dead file server would.
+  await exec('mkfifo', [marker]);
+  const pipe = await fs.open(marker, 'r+');
+  const waiting = page.getByText(`Waiting for the backup store ${store} to answer`);
+  try {
+    await waiting.waitFor();
+    await checkPage(page, 'backups-store-hangs');
+  } finally {
+    await fs.rename(`${marker}.away`, marker);
+    await pipe.write(id);
+    await pipe.close();
+  }
+  await row(page, /data_db/)
+    .first()
+    .waitFor();
+  assert.equal(await failure.or(waiting).count(), 0);
+
+  await goTo(page, 'Volumes');
+  await row(page, /data_db n1 in use db .*(ago|just now)/).waitFor();
+  await checkPage(page, 'volumes-backed-up');
+  await page.goto(`${cluster.server.url}/ui/volumes/nothing`);
+  await page.getByTitle('No node has this volume').getByText('Back up now').waitFor();
+  await page.getByTitle('There are no backups').getByText('Verify backups').waitFor();
 });
 
 test('the doctor, images and namespaces have pages', async (t) => {

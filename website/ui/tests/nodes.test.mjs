@@ -86,6 +86,9 @@ test('a viewer in another namespace can neither see the instances nor drain the 
   await page.getByText('You need the "read" capability in all namespaces').waitFor();
   assert.match(await button(page, 'Drain').getAttribute('title'), /You need the "node" capability/);
   assert.doesNotMatch(await page.getByRole('main').innerText(), /db\[|web\[/);
+  await page.getByRole('link', { name: 'Overview' }).click();
+  await card(page, 'If a machine dies').getByText('n1', { exact: true }).waitFor();
+  assert.equal(await page.getByRole('link', { name: 'Simulate' }).count(), 0);
 });
 
 test('what if shows the same as cube sim', async (t) => {
@@ -190,6 +193,21 @@ test('a node can be marked ineligible, and eligible again', async (t) => {
   await button(page, 'Mark eligible').click();
   await button(page, 'Mark ineligible').waitFor();
   assert.equal((await cluster.api('/v1/nodes/n3')).Ineligible, false);
+});
+
+test('a dialog keeps its action, and a prediction follows the other nodes', async (t) => {
+  const page = await open(t, cluster, '/ui/nodes/n3');
+  const setEligible = (node, Eligible) => cluster.api(`/v1/nodes/${node}/eligibility`, { Eligible });
+  const prediction = card(page, 'If this node fails');
+  await prediction.getByText(/^Everything would fit/).waitFor();
+  await button(page, 'Mark ineligible').click();
+  for (const node of ['n1', 'n2', 'n3']) await setEligible(node, false);
+  await page.getByText(/Marked ineligible/).waitFor();
+  await button(page.getByRole('dialog'), 'Mark ineligible').click();
+  await page.getByText('n3 is ineligible').waitFor();
+  assert.equal((await cluster.api('/v1/nodes/n3')).Ineligible, true);
+  await prediction.getByText('Not everything would fit').waitFor();
+  for (const node of ['n1', 'n2', 'n3']) await setEligible(node, true);
 });
 
 test('a killed node appears on the overview, and the timeline says what moved and why', async (t) => {

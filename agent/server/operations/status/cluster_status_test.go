@@ -12,8 +12,6 @@ import (
 
 var owner = &api.Permissions{Owner: true}
 
-func allConnected(string) bool { return true }
-
 func TestClusterStatus(t *testing.T) {
 	m := fsm.New()
 	index := uint64(0)

@@ -76,8 +76,8 @@ class Cluster {
     await this.#add(this.servers, 'dev', ['-dev']);
   }
 
-  async addServer(expected, config = '') {
-    const args = ['-server'];
+  async addServer(expected, config = '', flags = []) {
+    const args = ['-server', ...flags];
     if (expected > 1) args.push('-bootstrap-expect', `${expected}`, '-join', `${this.#network}.1`);
     return this.#add(this.servers, `s${this.servers.length + 1}`, args, [config]);
   }
@@ -191,18 +191,28 @@ class Cluster {
   }
 }
 
-/** Starts servers s1, s2, ... and clients n1, n2, ..., or `cube agent -dev`, and waits until all nodes are ready. */
-export async function startCluster({ servers = 1, clients = 0, dev = false, settings, clientConfig } = {}) {
+/**
+ * Starts servers s1, s2, ... and clients n1, n2, ..., or `cube agent -dev`, and waits until all nodes are ready.
+ * With `both`, the servers are nodes too.
+ */
+export async function startCluster({
+  servers = 1,
+  clients = 0,
+  dev = false,
+  both = false,
+  settings,
+  clientConfig,
+} = {}) {
   await program('.');
   const cluster = new Cluster(await fs.mkdtemp(path.join(os.tmpdir(), 'cube-ui-')));
   try {
     if (dev) await cluster.addDevAgent();
-    for (let i = 0; !dev && i < servers; i++) await cluster.addServer(servers);
+    for (let i = 0; !dev && i < servers; i++) await cluster.addServer(servers, '', both ? ['-client'] : []);
     cluster.adminToken = await eventually('there is a leader', () => cluster.token('admin'));
     cluster.id = (await eventually('the token is valid', () => cluster.api('/v1/status'))).Cluster;
     if (settings) await cluster.applySettings(settings);
     for (let i = 0; i < clients; i++) await cluster.addClient(clientConfig);
-    await cluster.nodesReady(clients + Number(dev));
+    await cluster.nodesReady(clients + Number(dev) + (both ? servers : 0));
     return cluster;
   } catch (error) {
     for (const agent of cluster.agents) console.error(`log of ${agent.name}:\n${agent.log}`);
