@@ -37,7 +37,13 @@
 {#if flow.boxes.length > 0}
   <Card title="Where instances would go{simulation.Servers ? ' once the cluster is rebuilt' : ''}">
     <div bind:clientWidth={width}>
-      <svg width="100%" height={flow.height} role="img" aria-label="Flow of instances, also shown in the tables below">
+      <svg
+        class={{ narrow }}
+        width="100%"
+        height={flow.height}
+        role="img"
+        aria-label="Flow of instances, also shown in the tables below"
+      >
         {#each flow.ribbons as ribbon}
           <path d={outline(ribbon)} style:fill="var(--{(ribbon.to.column === 2 ? ribbon.to : ribbon.from).tone}-fill)">
             <title>{ribbon.from.label} → {ribbon.to.label}: {plural(ribbon.count, 'instance')}</title>
@@ -90,6 +96,9 @@
   .label {
     fill: var(--text);
     font-weight: 600;
+  }
+  .narrow .label {
+    font-size: 0.75rem;
   }
   .detail {
     fill: var(--muted);
