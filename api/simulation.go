@@ -67,8 +67,8 @@ type Simulation struct {
 	Totals
 	Summary string   // one-sentence summary of whether all instances would fit
 	Notes   []string `json:",omitempty"` // caveats about the result, as full sentences
-	// Servers is set if the failed nodes take the servers' majority along. Nothing would move then, and the other fields
-	// describe the rebuilt cluster.
+	// Servers is set if the failed nodes take the servers' majority along. Nothing would move then, and the other
+	// fields describe the rebuilt cluster.
 	Servers ServerLoss `json:",omitempty"`
 	// Data lists the volumes that would be lost if the failed nodes never came back.
 	Data []VolumeData `json:",omitempty"`

@@ -50,3 +50,14 @@ func TestProblems(t *testing.T) {
 		}
 	}
 }
+
+func TestAMovingVolumeOnlyNeedsPatience(t *testing.T) {
+	var moving api.FilterFailure
+	moving.Kind = api.FilterVolume
+	moving.Name = "data"
+	moving.Seen = reason.VolumeMoving.New("data")
+	got := whatWouldFit(&api.NodeDiagnosis{Name: "n1", Failures: []api.FilterFailure{moving}})
+	if !strings.Contains(got, "Wait until the move has finished") {
+		t.Errorf("got %q", got)
+	}
+}

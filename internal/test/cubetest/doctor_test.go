@@ -129,7 +129,7 @@ func TestDoctorWithBrokenServers(t *testing.T) {
 		c.diagnoses(leader)
 
 		c.Servers[0].Crash()
-		c.diagnoses(c.Servers[2], "warning server m1")
+		c.diagnoses(c.Servers[2], "warning server m1", "warning node-loss m2 m3")
 		c.Servers[1].Crash()
 		report := c.diagnoses(c.Servers[2], "error server ")
 		if f := report.Findings[0]; f.Summary != "The cluster has no leader" || report.Servers != 1 {

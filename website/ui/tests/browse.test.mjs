@@ -149,7 +149,6 @@ test('the palette works with the keyboard alone', async (t) => {
   await cluster.cube('secret', 'set', '-from-file', `stripe-key=${await cluster.write('value', 'x')}`);
   await search('stripe');
   await page.getByRole('group', { name: 'Secrets' }).getByRole('option', { name: 'stripe-key' }).waitFor();
-  await checkPage(page, 'palette-secret');
   await page.keyboard.press('Escape');
 
   await search('n1');

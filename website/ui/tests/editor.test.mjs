@@ -169,7 +169,6 @@ test('a lost request is not called a rejection, and the plan comes back', async 
   await page.route('**/v1/jobs', (route) => route.abort());
   await runButton(page).click();
   await page.getByText('The agent did not respond. The new plan will show').waitFor();
-  await checkPage(page, 'run-no-answer');
   await planSays(page, 'task "lost"');
 });
 

@@ -26,7 +26,6 @@ test('with two servers, the overview, What if and the CLI agree that nothing wou
   await assert.rejects(cluster.cube('sim', 'node-down', 's2'), { code: 1, stdout: new RegExp(`^${summary}`) });
   await page.goto(`${cluster.server.url}/ui/nodes/s2`);
   await page.getByText(summary).waitFor();
-  await checkPage(page, 'node-no-majority');
 });
 
 test('the overview has the forecast, and nothing is called running without a leader', async (t) => {

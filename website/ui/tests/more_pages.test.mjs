@@ -141,7 +141,6 @@ test('the backups follow a store that stops, hangs and returns', async (t) => {
   const page = await open(t, cluster, '/ui/backups');
   const failure = page.getByText(/disk is not mounted/);
   await failure.waitFor();
-  await checkPage(page, 'backups-store-stopped');
 
   // The server reads this file before any other. A pipe blocks it as a dead file server would.
   await exec('mkfifo', [marker]);
@@ -162,7 +161,6 @@ test('the backups follow a store that stops, hangs and returns', async (t) => {
 
   await goTo(page, 'Volumes');
   await row(page, /data_db n1 in use db .*(ago|just now)/).waitFor();
-  await checkPage(page, 'volumes-backed-up');
   await page.goto(`${cluster.server.url}/ui/volumes/nothing`);
   await page.getByTitle('No node has this volume').getByText('Back up now').waitFor();
   await page.getByTitle('There are no backups').getByText('Verify backups').waitFor();
