@@ -189,14 +189,19 @@ func unplacedByOutage(s *fsm.Snapshot, job string) bool {
 // transitionReason returns the reason for a status change. For failures, it includes the message of the offending
 // instance, which is usually more informative.
 func transitionReason(s *fsm.Snapshot, v *rollout.Outcome) api.Reason {
-	if v.Step == model.StepFail && v.Culprit != 0 {
-		if a, ok := s.AllocationStatusOf(v.Culprit); ok && a.Message != "" {
-			cause := reason.Without(a.Message, reason.Restart) // "restart in 8s" would stay there forever
-			quoted := reason.Limit(reason.Without(cause, reason.LogIn), maxQuoted)
-			return reason.Join(reason.About.New(v.Reason, quoted), reason.Only(cause, reason.LogIn))
-		}
+	a, ok := s.AllocationStatusOf(v.Culprit)
+	if v.Step != model.StepFail || !ok {
+		return v.Reason
 	}
-	return v.Reason
+	cause := reason.Without(a.Message, reason.Restart)     // "restart in 8s" would stay there forever
+	if a.Message == "" && a.Failure == model.FailureExit { // It runs again, between two crashes.
+		cause = reason.Exit.New(int(a.ExitCode), int(a.Signal))
+	}
+	if cause == "" {
+		return v.Reason
+	}
+	quoted := reason.Limit(reason.Without(cause, reason.LogIn), maxQuoted)
+	return reason.Join(reason.About.New(v.Reason, quoted), reason.Only(cause, reason.LogIn))
 }
 
 // Rows returns the allocations that determine the health of a job's deployment. For instances on a node that
