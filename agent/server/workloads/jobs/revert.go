@@ -118,6 +118,7 @@ func (s *Service) revertWarnings(ctx context.Context, plan *fsm.RevertPlan) (fou
 		found = slices.Concat(found,
 			wording.LostRestrictions(j.Current, j.Target),
 			wording.RevertWarnings(j.Current, j.Target),
+			wording.ScaleWarnings(s.replica.Snapshot().Versions(j.Current.Name), j.Target, "revert"),
 			wording.StartOverWarnings(j.Current, j.Target),
 			s.volumes.SeedsNotReverted(ctx, j.Current, j.Target))
 	}

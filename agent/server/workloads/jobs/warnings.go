@@ -22,7 +22,7 @@ func warnings(before *fsm.Snapshot, jobs []*api.Job, pins images.TagPins) []api.
 	for _, j := range jobs {
 		current := before.Job(j.Name)
 		found = append(found, slices.Concat(
-			wording.ScaleWarnings(current, j),
+			wording.ScaleWarnings(before.Versions(j.Name), j, "file"),
 			wording.StartOverWarnings(current, j),
 			wording.LabelWarnings(current, j),
 			wording.MovedPasswords(current, j),
