@@ -111,6 +111,9 @@ var clusterPhrases = map[reason.Kind]func(a arguments) string{
 		return "rolled back to version " + a.text(1) + " because version " + a.text(2) + " failed" + a.because(3)
 	},
 	reason.Reverted: func(a arguments) string {
+		if a.text(2) == api.VersionCurrent {
+			return "version " + a.text(1) + " started again"
+		}
 		text := "rolled back to version " + a.text(1)
 		if tag := a.text(2); tag != "" {
 			text += " (" + tag + ")"
