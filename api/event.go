@@ -33,7 +33,7 @@ type EventView struct {
 	Topic      Topic     `json:",omitempty"`
 	Type       string    `json:",omitempty"`
 	Text       string    `json:",omitempty"`
-	Job        string    `json:",omitempty"`
+	Job        string    `json:",omitempty"` // in a timeline, the failure of a run has the run's name
 	Task       string    `json:",omitempty"`
 	Instances  string    `json:",omitempty"` // web[1] or web[0..11]; "" if there are too many to list
 	Slots      []Span    `json:",omitempty"` // the instance numbers in Instances

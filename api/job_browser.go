@@ -42,8 +42,8 @@ type JobFilter struct {
 type JobPage struct {
 	Jobs  []JobRow // never nil
 	Total int      // number of jobs that match the filter
-	// Statuses counts the jobs by status, and Problems counts those that need attention. Both ignore JobFilter.Status.
-	// It is never nil.
+	// Statuses counts the jobs by status, and is never nil. Problems counts those that need attention: they have a
+	// Problem or a FailedUpdate. Both ignore JobFilter.Status.
 	Statuses map[string]int
 	Problems int
 	// Namespaces lists the namespaces that have jobs, in order. It ignores the filter.
@@ -58,6 +58,7 @@ type JobRow struct {
 	Problem *Problem    `json:",omitempty"`
 	NextRun time.Time   `json:",omitzero"`  // only set for periodic jobs
 	LastRun *JobSummary `json:",omitempty"` // most recent child job
+	Run     *Run        `json:",omitempty"` // only set if a periodic or parameterized job has launched this one
 	// Addresses has at most one entry, except in a JobOverview.
 	Addresses []JobAddress `json:",omitempty"`
 }

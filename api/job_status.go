@@ -160,6 +160,8 @@ type JobSummary struct {
 	RouteFailures []RouteFailure `json:",omitempty"`
 	// WorkProblem explains failing routes, a blocked schedule or mixed images. Only Jobs.ListJobs and Jobs.Job set it.
 	WorkProblem *Problem `json:",omitempty"`
+	// FailedUpdate is the latest update, if it did not go live. It is not set in the summary of a JobDiagnosis.
+	FailedUpdate *FailedUpdate `json:",omitempty"`
 }
 
 // PhaseCounts counts a job's instances by phase. Queued is the number of instances that have not been placed yet.

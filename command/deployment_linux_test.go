@@ -10,7 +10,8 @@ import (
 )
 
 func TestDeployments(t *testing.T) {
-	withScenarios(t, 2, steerDeployments, oldInstanceOutlivesFailedUpdates, tasksStopInOrder, drainAfterFailedUpdate)
+	withScenarios(t, 2, steerDeployments, oldInstanceOutlivesFailedUpdates, tasksStopInOrder, drainAfterFailedUpdate,
+		failedUpdateStaysVisible, rollbackOfARunLeadsToTheCrash)
 }
 
 // reaches waits until the deployment of a job's version has a status.
@@ -109,4 +110,74 @@ func drainAfterFailedUpdate(u user) {
 			u.t.Errorf("%s has version %d", a.Name, a.JobVersion)
 		}
 	}
+}
+
+// showsFailedUpdate checks that the list and the job's own screen tell of an update, and returns what the command that
+// they suggest prints.
+func (u user) showsFailedUpdate(job string, texts ...string) string {
+	u.t.Helper()
+	u.types(0, "status")
+	u.shows(texts...)
+	u.types(0, "status", job)
+	u.shows(texts...)
+	_, rest, _ := strings.Cut(u.stdout.String(), "To see the output: cube ")
+	command, _, _ := strings.Cut(rest, "\n")
+	u.types(0, strings.Fields(command)...)
+	return u.stdout.String()
+}
+
+func (u user) showsNoFailedUpdate(job string) {
+	u.t.Helper()
+	for _, args := range [][]string{{"status"}, {"status", job}} {
+		u.types(0, args...)
+		if strings.Contains(u.stdout.String(), job+": Update to") {
+			u.t.Errorf("cube %v still tells of the update:\n%s", args, u.stdout.String())
+		}
+	}
+}
+
+// Only the crashing version prints a single line.
+func failedUpdateStaysVisible(u user) {
+	store := func(lines ...string) string { return fakeTask("store", append(lines, `port "http" {}`)...) }
+	good := store("config { lines = 3 }")
+	isCrash := func(output string) {
+		u.t.Helper()
+		if !strings.Contains(output, "out 1") || strings.Contains(output, "out 3") {
+			u.t.Errorf("this is not the output of the crash:\n%s", output)
+		}
+	}
+	u.runs(0, good)
+	u.runs(2, store(crashLoop))
+	u.reaches("store", 3, api.DeploymentSuccessful)
+	u.idles(2 * time.Hour)
+	isCrash(u.showsFailedUpdate("store", "store: Update to version 2 failed and was rolled back to version 1 (2h",
+		"store[0] keeps crashing", "exit code 1"))
+	u.hasNoProblems()
+	u.types(0, "task", "scale", "store", "2")
+	u.showsFailedUpdate("store", "Update to version 2 failed")
+	u.runs(0, store("config { lines = 4 }"))
+	u.showsNoFailedUpdate("store")
+
+	// The deadline passes while the instance runs, between two crashes.
+	u.runs(0, store("config {\nrun_for = \"8s\"\nexit_code = 7\nlines = 1\n}",
+		hclBlock("update", "auto_revert = false", `min_healthy_time = "10s"`, `healthy_deadline = "14s"`)), "-detach")
+	u.reaches("store", 5, api.DeploymentFailed)
+	isCrash(u.showsFailedUpdate("store", "store: Update to version 5 failed (", "not healthy after 14s: exit code 7"))
+	u.types(0, "task", "revert", "store")
+	u.showsNoFailedUpdate("store")
+}
+
+func rollbackOfARunLeadsToTheCrash(u user) {
+	both := func(config, edit string) string {
+		return fakeTask("till", `port "http" {}`, config) + "\n" + fakeTask("scales", `port "http" {}`, edit)
+	}
+	u.runs(0, both("", ""))
+	u.runs(2, both(crashLoop, `env = { EDIT = "2" }`))
+	output := u.showsFailedUpdate("scales", "scales: Update to version 2 was rolled back to version 1",
+		"job till of the same run failed")
+	if !strings.Contains(output, "out 1") {
+		u.t.Errorf("this is not the output of the crash:\n%s", output)
+	}
+	u.types(0, "stop", "scales")
+	u.showsNoFailedUpdate("scales")
 }

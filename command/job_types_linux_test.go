@@ -51,7 +51,8 @@ func (u user) crashesServer() {
 
 func TestJobTypes(t *testing.T) {
 	withScenarios(t, 2, systemJobFollowsEligibility, sysbatchJobReachesALateNode, instanceRunsTooLong,
-		scheduleOutlastsTheServer, periodicJobRunsNow, dispatchIsRefused, jobListHidesEarlierRuns)
+		scheduleOutlastsTheServer, periodicJobRunsNow, dispatchIsRefused, jobListHidesEarlierRuns,
+		eachFailedRunHasItsReason)
 }
 
 func systemJobFollowsEligibility(u user) {
@@ -154,6 +155,26 @@ func periodicJobRunsNow(u user) {
 	u.types(0, "task", "dispatch", "report")
 	u.types(0, "task", "status", "report")
 	u.shows("Runs: 2 complete", run, "Next run = 2000-01-01 02:30 UTC")
+}
+
+func eachFailedRunHasItsReason(u user) {
+	var failures []string
+	for _, code := range []string{"3", "4", "0"} {
+		u.runs(0, fakeTask("report", batchType, nightly, noRestarts, "reschedule { attempts = 0 }",
+			hclBlock("config", `run_for = "1s"`, "exit_code = "+code)))
+		u.types(0, "task", "dispatch", "-detach", "report")
+		if code != "0" {
+			failures = append(failures, "run "+strings.TrimSpace(u.stdout.String())+" failed: exit code "+code)
+		}
+		u.idles(time.Minute)
+	}
+	u.types(0, "task", "runs", "report")
+	u.shows("exit code 3", "exit code 4", "3 runs: 1 complete, 2 failed")
+	u.types(0, "task", "timeline", "report")
+	u.shows(failures...)
+	if n := strings.Count(u.stdout.String(), " failed: "); n != len(failures) {
+		u.t.Errorf("the timeline has %d failures:\n%s", n, u.stdout.String())
+	}
 }
 
 func dispatchIsRefused(u user) {

@@ -40,6 +40,8 @@ func printRuns(s *cli.Session, f cli.Format, runs []api.Run) {
 	counts := map[string]int{}
 	t := cli.NewTable("Name", "ID", "Status", "Node", "Exit", "Took", "Submitted", "Message")
 	t.ColorColumn(2, s.Style.State)
+	t.NoTruncate = []string{"Name", "Message"}
+	t.Optional = []string{"ID", "Node", "Exit"}
 	for _, r := range runs {
 		counts[r.Status]++
 		exit, took := "", ""

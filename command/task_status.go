@@ -25,7 +25,7 @@ func newTaskStatus(m *cli.Meta) *cli.Command {
 		JobArg:   true,
 		Synopsis: "List jobs, or show one job and its instances",
 		Description: `
-Lists all jobs with their URLs, and the cluster's problems.
+Lists all jobs with their URLs, the cluster's problems, and the updates that did not go live.
 
 Given a job name (or job/task), shows its problems, URL, commit and instances, and the last output of those that fail.
 With -verbose, it adds earlier instances, the deployment, release steps and recent events.
@@ -81,6 +81,7 @@ $ cube task status web`,
 				s.Print("\n" + s.Style.Paint(cli.Faint, cli.CountOf(n, "earlier run")+" not shown. Use -all") + "\n")
 			}
 			printAllProblems(ctx, s, cluster, answered)
+			show.FailedUpdates(s, shown)
 			return nil
 		},
 	}
@@ -162,6 +163,10 @@ func jobDetail(ctx context.Context, s *cli.Session, cluster api.Cluster, read *c
 	f := read.Format(s)
 	problems := awaitProblems(status.DataProblems...)
 	show.LeadingProblems(s, problems.Problems, problems.More)
+	if status.Summary.FailedUpdate != nil {
+		show.FailedUpdate(s, &status.Summary)
+		s.Print("\n")
+	}
 	if f.Verbose {
 		printJob(s, f, status, used)
 		show.RecentEvents(s, f, events)

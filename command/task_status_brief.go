@@ -75,7 +75,9 @@ func emptyTasks(j *api.Job) (names []string) {
 
 // addUnfinished adds the deployment unless it has succeeded, and the release steps that have yet to end.
 func addUnfinished(b *cli.Block, status *api.JobStatus) {
-	if d := status.Deployment; d != nil && d.Status != api.DeploymentSuccessful {
+	d, u := status.Deployment, status.Summary.FailedUpdate
+	explainedAbove := u != nil && u.RolledBackTo == 0
+	if d != nil && d.Status != api.DeploymentSuccessful && !explainedAbove {
 		b.Add("Deployment", "%s", strings.TrimSuffix(string(d.Status)+": "+d.Reason, ": "))
 	}
 	for _, r := range status.Releases {

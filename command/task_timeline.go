@@ -21,7 +21,8 @@ func newTaskTimeline(m *cli.Meta) *cli.Command {
 		Description: `
 Shows a job's history, oldest first: new versions and who submitted them, where and why instances were placed,
 restarts, failures, lost nodes and stops. Repeated events are combined into one line that shows when they last
-occurred. For a periodic or parameterized job, shows its runs. With job/task, shows only the instances of that task.
+occurred. For a periodic or parameterized job, shows its runs, and why each failed one has failed. With job/task, shows
+only the instances of that task.
 
 The servers store the last 100 entries for each job.`,
 		Example: `

@@ -1,6 +1,7 @@
 package wording
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -45,6 +46,11 @@ func Event(m *model.TimelineEntry, ids model.IDText, name func(id string) string
 		v.Text += ": " + why
 	}
 	return v
+}
+
+// FailedRun is the text of a failed run in the timeline of the job that has launched it.
+func FailedRun(r api.Run) string {
+	return "run " + r.Name + " failed: " + cmp.Or(r.Message, "its node has been removed, or it has found none in time")
 }
 
 // describe returns the text of an event and its reason, if known.

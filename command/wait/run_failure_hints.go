@@ -90,15 +90,15 @@ func (m *runMonitor) nextStep(ctx context.Context, failing []*api.Allocation) st
 		return RerunHint(c.hintName)
 	}
 	if len(failing) > 0 {
-		command := "cube logs -alloc " + cli.Format{}.ID(failing[0].ID)
-		if part := failing[0].Part; part != "" {
-			command += " -part " + part
-		}
-		return "Fix the cause and run again. To see all output: " + command
+		return "Fix the cause and run again. To see all output: " + show.LogsCommand(failing[0].ID, failing[0].Part)
 	}
 	if c := cmp.Or(find(func(c *runCondition) bool { return c.rolledBack() && !c.status.Job.Launches() }),
 		find((*runCondition).rolledBack)); c != nil {
-		return "Fix the cause and run again. To see the program's output: cube logs " + c.hintName
+		command := "cube logs " + c.hintName
+		if u := c.status.Summary.FailedUpdate; u != nil && u.Output != nil {
+			command = show.LogsCommand(u.Output.Allocation, u.Output.Part)
+		}
+		return "Fix the cause and run again. To see the program's output: " + command
 	}
 	waits := func(c *runCondition) bool { return c.check(m.Now()).state != met && !c.status.Job.Stopped }
 	if c := find(waits); c != nil {

@@ -3,7 +3,9 @@ package events
 import (
 	"cmp"
 	"slices"
+	"time"
 
+	"cube/agent/server/core/view"
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
@@ -12,40 +14,55 @@ import (
 	"cube/internal/model"
 )
 
-// Timeline returns a job's events, oldest first. For periodic and parameterized jobs, it includes their launches and
-// the most recent skipped launch. Launch events aren't stored; they are derived from the child jobs.
+// Timeline returns a job's events, oldest first. For periodic and parameterized jobs, it includes their launches, their
+// failed runs and the most recent skipped launch. Those aren't stored; they are derived from the child jobs.
 func Timeline(snapshot *fsm.Snapshot, name string) []*api.EventView {
-	entries := causesFirst(snapshot.Timeline(name))
-	if job := snapshot.Job(name); job != nil && job.Launches() {
-		entries = append(launchEvents(snapshot, job), entries...)
-		slices.SortStableFunc(entries, func(a, b *model.TimelineEntry) int {
-			return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(a.Index, b.Index))
-		})
-		entries = entries[max(0, len(entries)-timeline.MaxEntries):]
-	}
 	out := []*api.EventView{}
-	for _, m := range entries {
+	for _, m := range causesFirst(snapshot.Timeline(name)) {
 		out = append(out, wording.Event(m, snapshot.Text(), snapshot.NodeName))
 	}
-	return out
+	job := snapshot.Job(name)
+	if job == nil || !job.Launches() {
+		return out
+	}
+	out = append(runEvents(snapshot, job), out...)
+	slices.SortStableFunc(out, func(a, b *api.EventView) int {
+		return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.Index, b.Index))
+	})
+	return out[max(0, len(out)-timeline.MaxEntries):]
 }
 
-// launchEvents returns a job's most recent launches, oldest first, up to timeline.MaxEntries.
-func launchEvents(snapshot *fsm.Snapshot, job *api.Job) (out []*model.TimelineEntry) {
+// runEvents returns the events of a job's most recent runs, oldest run first. It stops at timeline.MaxEntries.
+func runEvents(snapshot *fsm.Snapshot, job *api.Job) []*api.EventView {
+	out := []*api.EventView{}
 	add := func(e model.Event) {
-		m := e.TimelineEntry()
-		out = append(out, &m)
+		out = append(out, wording.Event(new(e.TimelineEntry()), snapshot.Text(), snapshot.NodeName))
 	}
 	if e, ok := launch.SkippedEvent(job); ok {
 		add(e)
 	}
 	snapshot.Launches().Each(job.Name, func(child string) bool {
 		versions := snapshot.Versions(child)
+		if run := snapshot.Job(child); run.Run.Result == api.JobFailed {
+			out = append(out, failedRunEvent(snapshot, run))
+		}
 		add(launch.LaunchedEvent(versions[len(versions)-1]))
 		return len(out) < timeline.MaxEntries
 	})
 	slices.Reverse(out)
 	return out
+}
+
+// failedRunEvent takes its time from the run's own timeline, because that has the leader's clock.
+func failedRunEvent(snapshot *fsm.Snapshot, run *api.Job) *api.EventView {
+	e := &api.EventView{Index: run.Run.FinishIndex, At: run.SubmittedAt, Topic: api.TopicAllocation,
+		Type: model.EventFailed.String(), Job: run.Name, Text: wording.FailedRun(view.Run(snapshot, run))}
+	for _, m := range snapshot.Timeline(run.Name) {
+		if m.Index <= e.Index {
+			e.At = time.Unix(0, m.At).UTC()
+		}
+	}
+	return e
 }
 
 // causesFirst reorders a timeline so that every entry comes after the entry that caused it.

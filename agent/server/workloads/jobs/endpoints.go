@@ -133,6 +133,7 @@ func (s *Service) ListJobs(ctx context.Context, q api.Query) ([]*api.JobSummary,
 					summary.Refusal = refusals.Worst(j.Name)
 					summary.WorkProblem = cmp.Or(workProblem(snapshot, j, &summary, s.replica.Time()),
 						s.images.MixedImages(j.Name))
+					summary.FailedUpdate = failedUpdate(p, snapshot, j, summary.Status)
 					out = append(out, &summary)
 				}
 			}
@@ -161,7 +162,7 @@ func (s *Service) Job(ctx context.Context, name string, q api.Query) (*api.JobSt
 				Deployment: deployments.View(snapshot, snapshot.Deployment(name)), Summary: snapshot.Summary(name),
 				Allocations: view.AllocationsOfJob(snapshot, name)}
 			if all := snapshot.JobEvaluations(name); len(all) > 0 {
-				last := *newest(all)
+				last := *view.NewestEvaluation(all)
 				last.Message = wording.PlainReason(last.Message)
 				last.Explanations = wording.PlainExplanations(last.Explanations)
 				status.Evaluation = &last
@@ -175,6 +176,7 @@ func (s *Service) Job(ctx context.Context, name string, q api.Query) (*api.JobSt
 			status.Summary.Unconfirmed = s.unconfirmed(snapshot, name)
 			status.Summary.WorkProblem = cmp.Or(workProblem(snapshot, job, &status.Summary, s.replica.Time()),
 				s.images.MixedImages(name))
+			status.Summary.FailedUpdate = failedUpdate(api.PermissionsFrom(ctx), snapshot, job, status.Summary.Status)
 			_, status.RolledBack, _, _ = reason.RolledBack.Parse(job.Origin)
 			status.Releases = releaseStatus(snapshot, job)
 			status.Autoscaling = s.autoscale.AutoscaleStatus(job)

@@ -14,10 +14,6 @@ import (
 	"cube/internal/model"
 )
 
-func newest(all []*api.Evaluation) *api.Evaluation {
-	return slices.MaxFunc(all, func(a, b *api.Evaluation) int { return cmp.Compare(a.ID, b.ID) })
-}
-
 func evaluationViews(snapshot *fsm.Snapshot, all []*api.Evaluation) []*api.EvaluationView {
 	all = slices.SortedFunc(slices.Values(all), func(a, b *api.Evaluation) int { return cmp.Compare(b.ID, a.ID) })
 	out := make([]*api.EvaluationView, len(all))

@@ -30,7 +30,7 @@ func (s *Service) ExplainJob(ctx context.Context, name string) (*api.JobDiagnosi
 				MadeBy: job.SubmittedBy, MadeFrom: wording.Reason(job.Provenance()),
 				Deployment: deployments.View(snapshot, snapshot.Deployment(name)), Index: snapshot.Index()}
 			if all := snapshot.JobEvaluations(name); len(all) > 0 {
-				d.Evaluation = evaluationView(snapshot, newest(all))
+				d.Evaluation = evaluationView(snapshot, view.NewestEvaluation(all))
 			}
 			if job.Stopped {
 				return d, nil

@@ -19,7 +19,7 @@ func (s *Service) JobOverview(ctx context.Context, name string, q api.Query) (*a
 	}
 	return readJob(ctx, s, name, q, func(snapshot *fsm.Snapshot, job *api.Job) (*api.JobOverview, error) {
 		o := &api.JobOverview{
-			JobRow:        jobRow(snapshot, job),
+			JobRow:        jobRow(api.PermissionsFrom(ctx), snapshot, job),
 			Commit:        job.Commit(),
 			SubmittedBy:   job.SubmittedBy,
 			Origin:        wording.Reason(job.Provenance()),

@@ -3,16 +3,11 @@ package jobs
 import (
 	"cmp"
 	"context"
-	"strings"
-	"time"
 
 	"cube/agent/server/core/replica"
 	"cube/agent/server/core/view"
 	"cube/api"
-	"cube/api/reason"
-	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/model"
 )
 
 // JobRuns implements api.Runs.
@@ -23,7 +18,7 @@ func (s *Service) JobRuns(ctx context.Context, name string, q api.Query) ([]api.
 			names := snapshot.Launches().Children(name)
 			q.Limit = cmp.Or(q.Limit, len(names))
 			for _, run := range view.PageOf(names, q) {
-				runs = append(runs, runView(snapshot, snapshot.Job(run)))
+				runs = append(runs, view.Run(snapshot, snapshot.Job(run)))
 			}
 			return runs, nil
 		},
@@ -44,7 +39,7 @@ func (s *Service) JobResults(ctx context.Context, name string, q api.Query) ([]a
 			seen = max(seen, snapshot.TableIndex(key))
 			runs := []api.Run{}
 			for run := range snapshot.Launches().FinishedAfter(name, q.Index) {
-				runs = append(runs, runView(snapshot, snapshot.Job(run)))
+				runs = append(runs, view.Run(snapshot, snapshot.Job(run)))
 			}
 			return runs, nil
 		},
@@ -67,47 +62,4 @@ func checkLauncher(snapshot *fsm.Snapshot, name string) error {
 		return api.Errorf(api.CodeInvalid, "job %q has no runs, because it is neither parameterized nor periodic. For its instances, run 'cube task status %[1]s'", name)
 	}
 	return nil
-}
-
-func runView(snapshot *fsm.Snapshot, j *api.Job) api.Run {
-	r := api.Run{Name: j.Name, Status: cmp.Or(j.Run.Result, snapshot.Summary(j.Name).Status),
-		SubmittedAt: j.SubmittedAt}
-	if d := j.Dispatched; d != nil {
-		r.ID, r.Meta = d.ID, d.Meta
-	}
-	if j.Run.Queued {
-		r.Message = wording.QueuedRun(snapshot.Job(j.Parent))
-		return r
-	}
-	if a, ok := view.Allocation(snapshot, failedOrLatestInstance(snapshot, j.Name)); ok {
-		r.Node = a.NodeName
-		r.ExitCode = a.ExitCode
-		r.StartedAt, r.FinishedAt = a.StartedAt, a.FinishedAt
-		if a.Phase != api.PhaseComplete {
-			r.Message = a.Message
-		}
-	}
-	if all := snapshot.JobEvaluations(j.Name); len(all) > 0 && !j.Stopped {
-		for _, e := range newest(all).Explanations {
-			if e.GaveUp || e.NoNodeFits() || r.Message == "" {
-				r.Message = strings.Join(wording.Explanation(&e, time.Time{}), "; ")
-				r.NotPlaced = r.NotPlaced || reason.Has(e.Note, reason.RunGaveUp, reason.RunNodeRemoved)
-			}
-		}
-	}
-	return r
-}
-
-// failedOrLatestInstance returns an instance of the job that has failed, or else the latest. It is 0 if there is none.
-func failedOrLatestInstance(snapshot *fsm.Snapshot, job string) api.ID {
-	var latest model.AllocationRow
-	for row := range snapshot.JobRows(job) {
-		if row.Phase == api.PhaseFailed {
-			return row.ID
-		}
-		if row.ID > latest.ID {
-			latest = row
-		}
-	}
-	return latest.ID
 }

@@ -23,6 +23,8 @@ type listedJob struct {
 	job     *api.Job
 	status  string
 	problem *api.Problem
+	// attention is set if the job has a problem, or an update that did not go live.
+	attention bool
 }
 
 // JobSummaries implements api.JobBrowser.
@@ -51,12 +53,12 @@ func (s *Service) JobSummaries(ctx context.Context, f api.JobFilter, q api.Query
 				if otherNamespace || !strings.Contains(j.Name, search) {
 					continue
 				}
-				l := listJob(snapshot, j, problems[j.Name])
+				l := listJob(p, snapshot, j, problems[j.Name])
 				page.Statuses[l.status]++
-				if l.problem != nil {
+				if l.attention {
 					page.Problems++
 				}
-				wantedProblem := f.Status == api.FilterProblems && l.problem != nil
+				wantedProblem := f.Status == api.FilterProblems && l.attention
 				if f.Status == "" || f.Status == l.status || wantedProblem {
 					matches = append(matches, l)
 				}
@@ -66,7 +68,7 @@ func (s *Service) JobSummaries(ctx context.Context, f api.JobFilter, q api.Query
 			page.Namespaces = slices.Sorted(maps.Keys(namespaces))
 			edges := s.ingress.EdgeViews(snapshot)
 			for _, l := range view.PageOf(matches, q) {
-				row := jobRow(snapshot, l.job)
+				row := jobRow(p, snapshot, l.job)
 				row.Problem = l.problem
 				if !l.job.Stopped && len(l.job.RouteClaims()) > 0 {
 					row.Addresses = mainAddress(s.ingress.RouteViews(snapshot, l.job, edges))
@@ -97,7 +99,7 @@ func listedUnder(snapshot *fsm.Snapshot, j *api.Job) string {
 	return j.Parent
 }
 
-func listJob(snapshot *fsm.Snapshot, j *api.Job, problems []api.Problem) listedJob {
+func listJob(p *api.Permissions, snapshot *fsm.Snapshot, j *api.Job, problems []api.Problem) listedJob {
 	l := listedJob{job: j, status: snapshot.Summary(j.Name).Status}
 	if len(problems) > 0 {
 		first := problems[0]
@@ -105,6 +107,7 @@ func listJob(snapshot *fsm.Snapshot, j *api.Job, problems []api.Problem) listedJ
 		first.Consequences = first.Consequences[:min(len(first.Consequences), api.MaxProblems)]
 		l.problem = &first
 	}
+	l.attention = l.problem != nil || failedUpdate(p, snapshot, j, l.status) != nil
 	return l
 }
 
@@ -126,9 +129,9 @@ func sortJobs(jobs []listedJob, order string) {
 
 func (l listedJob) urgency() int {
 	switch {
-	case l.problem == nil:
+	case !l.attention:
 		return 0
-	case l.problem.Severity == api.SeverityWarning:
+	case l.problem == nil || l.problem.Severity == api.SeverityWarning:
 		return 1
 	}
 	return 2
@@ -146,8 +149,12 @@ func lastRun(snapshot *fsm.Snapshot, j *api.Job) (last *api.JobSummary) {
 	return last
 }
 
-func jobRow(snapshot *fsm.Snapshot, j *api.Job) api.JobRow {
+func jobRow(p *api.Permissions, snapshot *fsm.Snapshot, j *api.Job) api.JobRow {
 	row := api.JobRow{JobSummary: snapshot.Summary(j.Name), LastRun: lastRun(snapshot, j)}
+	row.FailedUpdate = failedUpdate(p, snapshot, j, row.Status)
+	if j.IsRun() {
+		row.Run = new(view.Run(snapshot, j))
+	}
 	if j.Periodic != nil && !j.Stopped {
 		row.NextRun, _ = j.Periodic.Next(time.Now()) // NextRun stays unset if the time zone is unknown.
 	}
