@@ -165,6 +165,11 @@ func failedUpdateStaysVisible(u user) {
 	isCrash(u.showsFailedUpdate("store", "store: Update to version 5 failed (", "not healthy after 14s: exit code 7"))
 	u.types(0, "task", "revert", "store")
 	u.showsNoFailedUpdate("store")
+
+	// No instance of this version starts. The output is that of its release step.
+	u.reaches("store", 6, api.DeploymentSuccessful)
+	u.runs(2, store(crashLoop, `release { args = ["migrate"] }`))
+	isCrash(u.showsFailedUpdate("store", "store: Update to version 7 failed", "release step"))
 }
 
 func rollbackOfARunLeadsToTheCrash(u user) {
