@@ -7,7 +7,9 @@
   const shown = $derived(tone ?? toneOf(status));
 </script>
 
-<span class={[shown, { pill }]}><Icon name={shown} size={14} />{status.replace(/^update-/, 'update ')}</span>
+<span class={[shown, { pill }]}>
+  <Icon name={shown} size={14} />{status.replace(/^(update|last-run)-/, (words) => words.replaceAll('-', ' '))}
+</span>
 
 <style>
   span {

@@ -13,12 +13,13 @@
   import Tabs from '../components/Tabs.svelte';
   import Time from '../components/Time.svelte';
   import { withQuery } from '../lib/api';
-  import { plural, shellQuote } from '../lib/format';
+  import { plural, shellQuote, shortID } from '../lib/format';
   import { watch } from '../lib/live.svelte';
-  import { jobURL } from '../lib/router.svelte';
+  import { jobURL, router } from '../lib/router.svelte';
   import type { JobOverview, ProblemList } from '../lib/schema';
   import Commit from './job/Commit.svelte';
   import Deployment from './job/Deployment.svelte';
+  import FailedUpdateNotice from './job/FailedUpdateNotice.svelte';
   import JobActions from './job/JobActions.svelte';
   import JobFacts from './job/JobFacts.svelte';
   import { jobPath } from './job/paths';
@@ -35,7 +36,6 @@
   const problems = $derived(
     list.data?.Problems.filter((p) => p.Kind !== 'maintenance' && p.Kind !== 'connection-refused') ?? [],
   );
-  const firstOwn = $derived(problems.findIndex((p) => p.Object === 'job'));
   const launches = $derived(!!(job?.Periodic || job?.Parameterized));
   const tabs = $derived(tabsOf(launches));
   const current = $derived(tabs.find((t) => t.path === tab) ?? tabs[0]);
@@ -43,6 +43,15 @@
   // On a phone, buttons and notices would push a tab's content off the screen, so only the first tab has them.
   const phone = new MediaQuery('max-width: 720px');
   const compact = $derived(phone.current && !!current.path);
+
+  const awaitsRevert = $derived(!!job?.FailedUpdate && !job.FailedUpdate.RolledBackTo);
+  // The other tabs need the space. If an update has failed, its notice already says what is wrong with the job itself.
+  const shown = $derived(
+    current.path ? problems.filter((p) => !awaitsRevert || p.Object !== 'job').slice(0, 1) : problems,
+  );
+  const firstOwn = $derived(shown.findIndex((p) => p.Object === 'job'));
+  const allocation = $derived(tab === 'logs' ? router.param('allocation') : '');
+  const subject = $derived(allocation ? `-alloc ${shellQuote(shortID(allocation))}` : shellQuote(name));
 
   const failing = $derived(
     job?.Status === 'update-failed' ||
@@ -57,24 +66,24 @@
   {#if job?.LastRun}
     <a class="button small" href={jobURL(job.LastRun.Name)}>Open the last run</a>
   {:else if failing}
-    {#if tab !== 'logs'}<a class="button small" href={jobURL(name, 'logs')}>Show the logs</a>{/if}
+    {#if tab !== 'logs' && !awaitsRevert}<a class="button small" href={jobURL(name, 'logs')}>Show the logs</a>{/if}
   {:else if tab !== 'why' && (job?.Counts.Queued || job?.Status === 'update-stuck')}
     <a class="button small" href={jobURL(name, 'why')}>See why</a>
   {/if}
 {/snippet}
 
-<Page title={name} {parent} command={job && `cube ${current.command} ${shellQuote(name)}`}>
+<Page title={name} {parent} command={job && `cube ${current.command} ${subject}`}>
   {#snippet badge()}
     {#if job}<Status status={job.Status} tone={jobTone(job)} pill />{/if}
-    {#if job?.Status === 'running' && job.Deployment?.Status === 'failed'}<Status
-        status="last deployment failed"
-        tone="error"
-        pill
-      />{/if}
+    {#if job?.FailedUpdate?.RolledBackTo}<Status status="update rolled back" tone="warning" pill />{/if}
+    {#if job?.Status === 'running' && job.Deployment?.Status === 'failed'}
+      <Status status="last deployment failed" tone="error" pill />
+    {/if}
   {/snippet}
   {#snippet subtitle()}
     {#if job && !compact}
-      Version {job.Version} of a {job.Periodic ? 'periodic' : job.Type} job, submitted <Time at={job.SubmittedAt} />
+      {job.Run ? `A run of ${job.Parent}` : `Version ${job.Version} of a ${job.Periodic ? 'periodic' : job.Type} job`},
+      submitted <Time at={job.SubmittedAt} />
       {#if job.SubmittedBy}by {job.SubmittedBy}{/if}
       {#if job.Commit}· <Commit commit={job.Commit} />{/if}
     {/if}
@@ -97,9 +106,12 @@
           label="Job"
           tabs={tabs.map((t) => ({ label: t.label, key: t.key, href: jobURL(name, t.path), current: t === current }))}
         />
+        <!-- The live logs lack the crash, so they need the notice on a phone too. -->
+        {#if job.FailedUpdate && (!compact || (tab === 'logs' && !allocation))}
+          <FailedUpdateNotice {job} update={job.FailedUpdate} />
+        {/if}
         {#if !compact}
-          {#each current.path ? problems.slice(0, 1) : problems as problem, i (problem.ID)}
-            <!-- The other tabs need the space. -->
+          {#each shown as problem, i (problem.ID)}
             <ProblemNotice
               {problem}
               page={{ Object: 'job', Name: name }}

@@ -75,7 +75,7 @@
       </div>
     </div>
     <p class="muted small">
-      {#if deployment.Reason}
+      {#if deployment.Reason && job.FailedUpdate?.Version !== deployment.Version}
         <Reason text="{sentence(deployment.Reason)}." />
       {/if}
       {#if active && isSet(deployment.Deadline)}Unless it progresses, it fails <Time at={deployment.Deadline} />.{/if}

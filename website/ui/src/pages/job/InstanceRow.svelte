@@ -8,7 +8,7 @@
   import { nodeURL, terminalURL } from '../../lib/router.svelte';
   import type { Instance } from '../../lib/schema';
   import { toast } from '../../lib/toast.svelte';
-  import { instanceURL } from './paths';
+  import { instanceURL, outputURL } from './paths';
   import type { measureVisibleRows } from './usage.svelte';
 
   interface Props {
@@ -72,7 +72,13 @@
   {/if}
   <td class="wide">
     <div class="links">
-      {#if instance.ID}<a class="button quiet small" href={link('logs')} data-key="l">Logs</a>{/if}
+      {#if instance.ID}
+        <!-- The logs of the slot would only show the instance that still runs beside a failed one. -->
+        {const logs = $derived(
+          instance.State === 'failed' ? outputURL({ Job: job, Allocation: instance.ID }) : link('logs'),
+        )}
+        <a class="button quiet small" href={logs} data-key="l">Logs</a>
+      {/if}
       {#if liveID && noTerminal}
         <button
           class="quiet small"

@@ -81,6 +81,6 @@
       {/if}
       <Pager total={page.Total} {size} />
     </Card>
-    <EarlierInstances job={name} />
+    <EarlierInstances job={name} listed={page.Instances} />
   {/snippet}
 </Load>

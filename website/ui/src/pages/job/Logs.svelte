@@ -35,6 +35,7 @@
   const instance = $derived(router.param('instance'));
   const stream = $derived(router.param('stream'));
   const allocation = $derived(router.param('allocation'));
+  const part = $derived(router.param('part'));
   const until = $derived(Date.parse(router.param('until')) ? router.param('until') : '');
   const search = $derived(router.param('search'));
   const launches = $derived(!!(job.Periodic || job.Parameterized));
@@ -57,6 +58,8 @@
     return { since, until, tail: `${maxFound}`, grep: search && `(?i)${literal(search)}` };
   }
 
+  const setFilter = (filter: string) => router.set({ filter, search: filter && search });
+
   function searchHistory() {
     if (period && search === filter) feed.start();
     else router.set({ search: filter, last: period ? last : '7d' });
@@ -65,7 +68,7 @@
   /** Converts a time to the format of a datetime-local field. */
   const localTime = (at: Date) => new Date(+at - at.getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
 
-  const feed = $derived(new LogFeed(jobName, { task, instance, allocation, stream, ...range() }));
+  const feed = $derived(new LogFeed(jobName, { task, instance, allocation, part, stream, ...range() }));
   let expanded = $state(false);
   let following = $state(true);
   $effect(() => {
@@ -109,7 +112,7 @@
       placeholder="Filter lines"
       data-key="f"
       value={filter}
-      oninput={setParam('filter')}
+      oninput={({ currentTarget: { value } }) => setFilter(value)}
       onkeydown={({ key }) => key === 'Enter' && searchHistory()}
     />
     <button onclick={searchHistory}>Search history</button>
@@ -149,8 +152,10 @@
 
   {#if allocation || period}
     <p class="muted">
-      Output of {allocation ? `instance ${shortID(allocation)}` : 'running and past instances'}{search &&
-        ` that contains “${search}”`}{until && ` until ${dateAndTime(until)}`}.
+      Output of {part && `${part} of `}{allocation
+        ? `instance ${shortID(allocation)}`
+        : 'running and past instances'}{search && ` that contains “${search}”`}{until &&
+        ` until ${dateAndTime(until)}`}.
       {#if !launches}<a href={jobURL(name, 'logs')}>Show the live logs</a>{/if}
     </p>
   {/if}
@@ -206,7 +211,7 @@
               <p>
                 The filter only searches the lines that have been loaded. Choose Search history to look further back.
               </p>
-              <button onclick={() => router.set({ filter: '' })}>Clear filter</button>
+              <button onclick={() => setFilter('')}>Clear filter</button>
             </Empty>
           {:else if feed.notices.has('no_instances')}
             <Empty title="No instances have started" icon="busy">

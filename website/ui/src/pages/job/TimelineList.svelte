@@ -42,7 +42,7 @@
           {:else if event.Type === 'lost' && event.Nodes?.length === 1}
             <a href={nodeURL(event.Nodes[0])}>Node {event.Nodes[0]}</a>
           {:else if (tone === 'error' && event.Type !== 'lost') || event.Type === 'killed'}
-            <a href={logsUntilURL(job, event.Allocation, event.At!)}>Logs</a>
+            <a href={logsUntilURL(event.Job ?? job, event.Allocation, event.At!)}>Logs</a>
           {/if}
         </div>
       </li>

@@ -39,8 +39,8 @@ export const statesOf = ({
 
 export const runsToCompletion = (job: JobSummary) => job.Type === 'batch' || job.Type === 'sysbatch';
 
-/** A job with a problem never looks fine, even if its status is "running" or "pending". */
-export function jobTone({ Status, Problem }: JobRow) {
+/** A job with a problem or a failed update never looks fine, even if its status is "running" or "pending". */
+export function jobTone({ Status, Problem, FailedUpdate }: JobRow) {
   const tone = toneOf(Status);
-  return Problem && tone !== 'error' ? 'warning' : tone;
+  return (Problem || FailedUpdate) && tone !== 'error' ? 'warning' : tone;
 }

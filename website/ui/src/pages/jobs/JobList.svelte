@@ -37,7 +37,7 @@
       { value: 'problems', label: 'Need attention', count: Problems },
       ...statuses
         .filter((status) => status !== 'problems')
-        .map((value) => ({ value, label: sentence(value.replace('-', ' ')), count: Statuses[value] ?? 0 })),
+        .map((value) => ({ value, label: sentence(value.replaceAll('-', ' ')), count: Statuses[value] ?? 0 })),
     ];
   }
 
@@ -84,7 +84,7 @@
                 <th>{parent ? 'Run' : 'Job'}</th>
                 <th>Status</th>
                 <th>Instances</th>
-                <th>Type</th>
+                <th>{parent ? 'Took' : 'Type'}</th>
                 <th>Submitted</th>
                 <th><span class="visually-hidden">Links</span></th>
               </tr>

@@ -2,9 +2,10 @@
   import Icon from '../../components/Icon.svelte';
   import Status from '../../components/Status.svelte';
   import Time from '../../components/Time.svelte';
-  import { number } from '../../lib/format';
+  import { duration, number, sentence } from '../../lib/format';
   import { jobURL } from '../../lib/router.svelte';
   import type { JobRow } from '../../lib/schema';
+  import { outputURL } from '../job/paths';
   import StateBar from '../job/StateBar.svelte';
   import { jobTone, runsToCompletion, statesOf } from '../job/states';
 
@@ -14,6 +15,7 @@
   const done = $derived(runsToCompletion(job) ? job.Counts.Complete : job.Healthy);
   const wanted = $derived(job.Desired - (runsToCompletion(job) ? 0 : job.Counts.Complete));
   const url = $derived(job.Addresses?.[0].URL ?? '');
+  const took = $derived(Date.parse(job.Run?.FinishedAt ?? '') - Date.parse(job.Run?.StartedAt ?? ''));
 </script>
 
 <tr data-row>
@@ -28,7 +30,17 @@
         </a>
       </div>
     {/if}
-    {#if job.Problem}
+    {#if job.FailedUpdate}
+      {const { Summary, Reason, RolledBackTo, Output } = $derived(job.FailedUpdate)}
+      <p class="problem muted small" title={Reason}>
+        <span class={RolledBackTo ? 'warning' : 'error'}>{Summary}.</span>
+        {Reason}
+      </p>
+      {#if Output}<a class="output small" href={outputURL(Output)}>Show the output</a>{/if}
+    {/if}
+    {#if job.Run?.Status === 'failed' && job.Run.Message}
+      <p class="problem error small" title={job.Run.Message}>{sentence(job.Run.Message)}</p>
+    {:else if job.Problem && !(job.FailedUpdate && job.Problem.Kind === 'update-failed')}
       <p class="problem muted small" title={job.Problem.Reason}>
         <span class={job.Problem.Severity}>
           {job.Problem.Object === 'job' ? '' : `${job.Problem.Name}: `}{job.Problem.Summary}.
@@ -55,8 +67,13 @@
       </div>
     {/if}
   </td>
-  <td class="muted">{job.NextRun ? 'periodic' : job.Type}</td>
-  <td class="muted nowrap">v{job.Version} · <Time at={job.SubmittedAt} /></td>
+  {#if job.Run}
+    <td class="muted" data-label={took >= 0 ? 'Took' : undefined}>{took >= 0 ? duration(took) : ''}</td>
+    <td class="muted nowrap"><Time at={job.SubmittedAt} /></td>
+  {:else}
+    <td class="muted">{job.NextRun ? 'periodic' : job.Type}</td>
+    <td class="muted nowrap">v{job.Version} · <Time at={job.SubmittedAt} /></td>
+  {/if}
   <td class="number nowrap">
     {#if !launches}
       <a class="button quiet small" href={jobURL(job.Name, 'logs')} data-key="l">Logs</a>
@@ -83,6 +100,10 @@
     -webkit-box-orient: vertical;
     -webkit-line-clamp: 2;
     line-clamp: 2;
+  }
+  .output {
+    font-weight: 400;
+    text-decoration: underline;
   }
   .error {
     color: var(--error);

@@ -31,7 +31,7 @@
 
 <div class="line">
   <time datetime={line.time || undefined} title={line.time}>{clock(line.time, dated)}</time>
-  <span class="instance c{line.instance.color % 8}">{line.instance.name}</span>
+  <span class="instance c{line.instance.color % 8}"><bdi>{line.instance.name}</bdi></span>
   <span class="text">
     {#each pieces as { text, classes, marked }}{#if marked}<mark>{text}</mark>{:else if classes}<span class={classes}>
           {text}
@@ -61,6 +61,9 @@
   .instance {
     flex: 0 0 var(--name-width);
     overflow: hidden;
+    /* Cut a long name at its start, because the runs of a job only differ at the end. */
+    direction: rtl;
+    text-align: left;
     text-overflow: ellipsis;
     white-space: nowrap;
   }

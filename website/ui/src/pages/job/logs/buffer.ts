@@ -1,9 +1,10 @@
 // Keeps the newest lines of a job's logs in order, and recognizes the lines that a resumed stream repeats.
-import { plural } from '../../../lib/format';
+import { plural, shortID } from '../../../lib/format';
 import type { JobLogLine } from '../../../lib/schema';
 import { readAnsi, type Style } from './ansi';
 
 export interface Instance {
+  /** If an earlier line came from another instance of this name, the ID is added. */
   name: string;
   /** Counts up as new names appear. A replacement keeps the color of its predecessor. */
   color: number;
@@ -49,9 +50,10 @@ export class LogBuffer {
   /** Returns the instance that a line or notice refers to. */
   instance({ ID = '', Instance: name = '' }: JobLogLine): Instance {
     if (!this.#instances.has(ID)) {
+      const label = this.#colors.has(name) ? `${name}@${shortID(ID)}` : name;
       if (!this.#colors.has(name)) this.#colors.set(name, this.#colors.size);
-      this.#instances.set(ID, { name, color: this.#colors.get(name)!, last: '', linesAtLast: 0 });
-      this.nameWidth = Math.max(this.nameWidth, name.length);
+      this.#instances.set(ID, { name: label, color: this.#colors.get(name)!, last: '', linesAtLast: 0 });
+      this.nameWidth = Math.max(this.nameWidth, label.length);
     }
     return this.#instances.get(ID)!;
   }

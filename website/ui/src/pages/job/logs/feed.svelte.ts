@@ -10,6 +10,8 @@ export interface Selection {
   instance: string;
   stream: string;
   allocation: string;
+  /** A sidecar or hook. */
+  part: string;
   tail: string;
   /** If set, the feed searches past instances too, instead of following. */
   since?: string;
