@@ -4,7 +4,6 @@
   import Card from '../components/Card.svelte';
   import Notice from '../components/Notice.svelte';
   import { namespaceOf } from '../lib/access.svelte';
-  import { jobURL } from '../lib/router.svelte';
   import type { Job } from '../lib/schema';
   import { baseOf, Draft } from './draft.svelte';
   import Editor from './Editor.svelte';
@@ -14,7 +13,7 @@
   const draft = untrack(() => new Draft(job.Name, baseOf(job), namespaceOf(job.Name)));
 
   // A draft stays open even if somebody has since submitted the job as JSON.
-  const editable = $derived(!job.Parent && (!!job.Source?.HCL || draft.edited));
+  const editable = $derived(!!job.Source?.HCL || draft.edited);
 </script>
 
 {#if editable}
@@ -22,9 +21,7 @@
 {:else}
   <div class="stack">
     <Notice>
-      {#if job.Parent}
-        <p>This job was launched by <a href={jobURL(job.Parent, 'file')}>{job.Parent}</a>. Edit that job instead.</p>
-      {:else if job.Source}
+      {#if job.Source}
         <p>This version is an earlier one with a newer database, so there is no task file to edit.</p>
       {:else}
         <p>This job was submitted as JSON or with other namespaces, so there is no task file to edit.</p>

@@ -21,6 +21,9 @@
 
   const tasks = $derived(job.Tasks.filter((t) => !t.Removed));
   const launches = $derived(!!(job.Periodic || job.Parameterized));
+  // A run is a record of what happened. It can be stopped, but changes belong to the job that has launched it.
+  const changeable = $derived(!job.Stopped && !job.Parent);
+  const endedRun = $derived(!!job.Parent && ['complete', 'failed', 'stopping', 'stopped'].includes(job.Status));
   const everyNode = $derived(job.Type === 'system' || job.Type === 'sysbatch');
   const deploying = $derived(['running', 'paused'].includes(job.Deployment?.Status ?? ''));
   const countOf = (name: string) => seen?.Tasks.find((t) => t.Name === name)?.Count ?? 0;
@@ -58,9 +61,9 @@
 </script>
 
 {#if launches && !job.Stopped}<RunNow {job} />{/if}
-<a class="button" href={jobURL(job.Name, 'file')}>Edit</a>
+<a class="button" href={jobURL(job.Parent ?? job.Name, 'file')}>Edit {job.Parent}</a>
 
-{#if !job.Stopped && !everyNode}
+{#if changeable && !everyNode}
   <Action
     {...common}
     label="Scale"
@@ -83,7 +86,7 @@
   </Action>
 {/if}
 
-{#if !job.Stopped && !launches}
+{#if changeable && !launches}
   <Action
     {...common}
     label="Restart"
@@ -108,7 +111,7 @@
   </Action>
 {/if}
 
-{#if !job.Stopped}
+{#if changeable}
   <Revert
     name={job.Name}
     version={job.RevertTo}
@@ -118,20 +121,24 @@
 {/if}
 
 <!-- Stop and Start are one button, so that it keeps the focus. -->
-<Action
-  {...common}
-  label={job.Stopped ? 'Start' : 'Stop'}
-  look={job.Stopped ? 'primary' : 'danger'}
-  title="{seen?.Stopped ? 'Start' : 'Stop'} {job.Name}?"
-  confirm={seen?.Stopped ? 'Start' : 'Stop'}
-  run={() => (seen!.Stopped ? change('revert', { To: 'current' }, `Starting ${job.Name}`) : stop())}
->
-  {#if seen?.Stopped}
-    <p>Cube starts the job again with the same specification.</p>
-    {#if job.Type === 'batch' && !launches}<p>It starts over: instances that had completed run again.</p>{/if}
-  {:else if launches}
-    <p>No more runs will start. You can start the job again later.</p>
-  {:else}
-    <p>This stops {plural(job.Desired, 'instance')}. Volumes and versions are kept, so you can start the job again.</p>
-  {/if}
-</Action>
+{#if !endedRun}
+  <Action
+    {...common}
+    label={job.Stopped ? 'Start' : 'Stop'}
+    look={job.Stopped ? 'primary' : 'danger'}
+    title="{seen?.Stopped ? 'Start' : 'Stop'} {job.Name}?"
+    confirm={seen?.Stopped ? 'Start' : 'Stop'}
+    run={() => (seen!.Stopped ? change('revert', { To: 'current' }, `Starting ${job.Name}`) : stop())}
+  >
+    {#if seen?.Stopped}
+      <p>Cube starts the job again with the same specification.</p>
+      {#if job.Type === 'batch' && !launches}<p>It starts over: instances that had completed run again.</p>{/if}
+    {:else if launches}
+      <p>No more runs will start. You can start the job again later.</p>
+    {:else}
+      <p>
+        This stops {plural(job.Desired, 'instance')}. Volumes and versions are kept, so you can start the job again.
+      </p>
+    {/if}
+  </Action>
+{/if}

@@ -50,7 +50,7 @@
               </div>
               {#if version.ImageRemoved}
                 <p class="muted small">No revert: its image was removed to make room.</p>
-              {:else if version.Version !== job.Version}
+              {:else if version.Version !== job.Version && !job.Parent}
                 <Revert {name} version={version.Version} label="Revert to version {version.Version}" look="small" />
               {/if}
             </div>
