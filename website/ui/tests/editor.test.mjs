@@ -100,6 +100,7 @@ test('a typo is marked in place and can be fixed with the keyboard alone', async
   await page.waitForURL('**/ui/jobs/typo');
   await checkFocus(page);
   assert.match((await currentJob('typo')).Source.HCL, /\*\/ count = 0/);
+  assert.equal((await currentJob('typo')).Source.FileName, 'typo.hcl');
 });
 
 test('a change by somebody else is named, and merged into the draft', async (t) => {
@@ -152,6 +153,9 @@ test('a change by somebody else is named, and merged into the draft', async (t) 
 
 test('a new file does not overwrite a job that was created after the plan', async (t) => {
   const page = await open(t, cluster, '/ui/run');
+  await replaceText(page, 'services:\n  web:\n    image: nginx\n');
+  await planSays(page, 'This looks like a Compose file');
+  await checkPage(page, 'run-compose');
   await replaceText(page, taskFile('race'));
   await planSays(page, 'task "race"');
   await cluster.submit(taskFile('race', 'priority = 20'));
@@ -221,6 +225,8 @@ test('the file follows the job, and the plan warns about manual scaling', async 
   await hasText(page, untidy);
   await cluster.api('/v1/jobs/queue/scale', { Count: 1 });
   await planSays(page, 'manually scaled queue from 0 to 1. This file sets the count to 0');
+  await planSays(page, 'with 1 warning');
+  await checkPage(page, 'file-undoes-scaling');
 
   await button(page, 'Format').click();
   await hasText(page, `# <b>hello</b>\n${taskFile('queue')}`);

@@ -224,7 +224,7 @@
             />
           </div>
         </div>
-        <Plan {review} edited={draft.edited} reveal={(line, column) => view?.reveal(line, column)} />
+        <Plan {review} {draft} reveal={(line, column) => view?.reveal(line, column)} />
       </Card>
     </div>
   </div>

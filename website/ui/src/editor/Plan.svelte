@@ -8,19 +8,22 @@
   import { plural, sentence } from '../lib/format';
   import type { Forecast } from '../lib/schema';
   import type { Tone } from '../lib/tone';
+  import type { Draft } from './draft.svelte';
   import JobPlan from './JobPlan.svelte';
   import type { Review } from './review.svelte';
 
   interface Props {
     review: Review;
-    edited: boolean;
+    draft: Draft;
     reveal(line: number, column: number): void;
   }
-  let { review, edited, reveal }: Props = $props();
+  let { review, draft, reveal }: Props = $props();
 
   const { error, missing, problems, jobs, forecast, warnings } = $derived(review.result);
+  const compose = $derived(problems.length > 0 && /^services:/m.test(draft.source));
 
   const [tone, headline]: [Tone, string] = $derived.by(() => {
+    if (compose) return ['error', 'Not a task file'];
     if (problems.length > 0) return ['error', plural(problems.length, 'problem')];
     if (missing.length > 0) return ['warning', plural(missing.length, 'missing value')];
     if (error) return ['error', 'No plan'];
@@ -35,7 +38,8 @@
     if (tasks.some((task) => task.Stuck)) return ['warning', 'The update would get stuck'];
     if (tasks.some(({ Explanation: e }) => e && e.Placed < e.Wanted))
       return ['warning', 'Some instances cannot be placed'];
-    return ['ok', tasks.length > 0 ? 'Everything fits' : 'Ready to run'];
+    const text = tasks.length > 0 ? 'Everything fits' : 'Ready to run';
+    return warnings?.length ? ['warning', `${text}, with ${plural(warnings.length, 'warning')}`] : ['ok', text];
   }
 </script>
 
@@ -45,7 +49,9 @@
     {#if review.pending && tone !== 'busy'}<span class="checking muted small">Checking</span>{/if}
   </div>
 
-  {#if problems.length > 0}
+  {#if compose}
+    <p>This looks like a Compose file. To deploy it, run <code>cube run</code> in its directory.</p>
+  {:else if problems.length > 0}
     <ul class="plain-list stack tight">
       {#each problems as problem}
         <li>
@@ -73,7 +79,7 @@
       <p class="muted small">New images are only looked up in their registries when you run the file.</p>
     {:else}
       <p class="muted">
-        {edited
+        {draft.edited
           ? "Changes to comments and formatting alone don't create a new version."
           : 'Edit the file to see what would change. Nothing happens until you run it.'}
       </p>

@@ -1,4 +1,5 @@
 <script lang="ts">
+  import { untrack } from 'svelte';
   import Page from '../components/Page.svelte';
   import { Draft, type Base } from '../editor/draft.svelte';
   import Editor from '../editor/Editor.svelte';
@@ -31,6 +32,14 @@
     suggested = true;
     if (draft.namespace || !denial('run', 'default:')) return;
     draft.namespace = Object.keys(access.caller.Capabilities ?? {}).find((name) => !denial('run', `${name}:`)) ?? '';
+  });
+
+  // The history records the file's name. Until the user chooses one, it follows the first job in the text.
+  const nameOfText = $derived(`${/^(?:job|task)\s+"([\w-]+)"/m.exec(draft.source)?.[1] ?? 'task'}.hcl`);
+  let followed = untrack(() => nameOfText);
+  $effect(() => {
+    if (untrack(() => [followed, draft.base.fileName].includes(draft.fileName))) draft.fileName = nameOfText;
+    followed = nameOfText;
   });
 
   const flag = $derived(draft.namespace && `-namespace ${shellQuote(draft.namespace)} `);
