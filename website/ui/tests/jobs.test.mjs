@@ -228,7 +228,11 @@ test('scale, restart, revert, stop and start', async (t) => {
   await row(page, 'web[2]').getByText('v3').waitFor();
   await page.getByRole('group', { name: 'Deployment' }).waitFor({ state: 'detached' });
 
-  await confirm(page, 'Revert');
+  // The restart has made a new version, but the count is still the one that was set by hand.
+  await button(page, 'Revert').click();
+  await dialog.getByText('manually scaled web from 1 to 3. This revert sets the count to 2').waitFor();
+  await checkPage(page, 'job-revert-scaled');
+  await button(dialog, 'Revert').click();
   await deployed('web', 4);
   assert.equal(await memory(), 100);
 
@@ -251,6 +255,10 @@ test('scale, restart, revert, stop and start', async (t) => {
   await confirm(page, 'Stop');
   await until('web', 'has stopped', (j) => j.Status === 'stopped');
   await confirm(page, 'Start');
+  await page
+    .getByText(/version \d started again/)
+    .first()
+    .waitFor();
   await page.getByRole('navigation', { name: 'Job' }).getByRole('link', { name: 'Instances' }).click();
   await link(page, '3 running').waitFor();
 });

@@ -180,8 +180,83 @@ test('a search finds the lines of replaced instances', async (t) => {
   await filter.press('Enter');
   await page.getByRole('heading', { name: 'No matches in this period' }).waitFor();
   await filter.clear();
-  await filter.press('Enter');
   await page.getByText('Only the latest 10,000 matches are shown').waitFor();
+  await log(page)
+    .getByText(/^billing\[0\]@[0-9a-f]{8}$/)
+    .waitFor();
+  await checkPage(page, 'logs-two-instances');
+});
+
+test('an update that did not go live leads to the output of its crash', async (t) => {
+  const store = (script, revert) =>
+    task('store', script).replace(
+      '  resources',
+      `update {\n auto_revert = ${revert}\n min_healthy_time = "1s"\n order = "start-first"\n}
+       restart {\n attempts = ${revert ? 10 : 0}\n delay = "50ms"\n mode = "fail"\n}
+       reschedule { attempts = 0 }
+       resources`,
+    );
+  const crash = (version) => `echo "Error in <b>version ${version}</b>" >&2; exit 3`;
+  await cluster.run(store('echo serving', true));
+  const page = await open(t, cluster, '/ui/jobs/store');
+  const output = page.getByRole('link', { name: 'Show the output' });
+
+  await cluster.submit(store(crash(2), true));
+  const rolledBack = 'Update to version 2 failed and was rolled back to version 1';
+  await page.getByText(rolledBack).waitFor();
+  await page.getByText('Cause: store[0] keeps crashing: exit code 3').waitFor();
+  await page.getByRole('list', { name: 'Earlier instances' }).getByText('v2 on n1').waitFor();
+  await page.getByRole('group', { name: 'Deployment' }).waitFor({ state: 'detached' });
+  await checkPage(page, 'job-rolled-back');
+  assert.ok((await cluster.cube('status')).includes(rolledBack));
+  await page.goto(`${cluster.server.url}/ui/jobs?status=problems`);
+  await page.getByRole('row').getByText(rolledBack).waitFor();
+  await checkPage(page, 'jobs-rolled-back');
+  await output.click();
+  await log(page).getByText('Error in <b>version 2</b>').first().waitFor();
+
+  await cluster.submit(store(crash(4), false));
+  await page.getByRole('link', { name: 'Show the live logs' }).click();
+  await page.getByText('Update to version 4 failed', { exact: true }).waitFor();
+  await output.click();
+  await log(page).getByText('Error in <b>version 4</b>').waitFor();
+  await checkPage(page, 'logs-failed-update');
+
+  await page.getByRole('button', { name: 'Revert to version 3' }).click();
+  await page.getByRole('dialog').getByRole('button', { name: 'Revert' }).click();
+  await page.getByText('Update to version 4 failed', { exact: true }).waitFor({ state: 'detached' });
+});
+
+test('each failed run has its reason, and leads to its output', async (t) => {
+  const report = (code) =>
+    task('report', `echo "Error ${code}"; exit ${code}`).replace(
+      '  resources',
+      `type = "batch"
+       periodic { crons = ["0 3 29 2 *"] }
+       restart {\n attempts = 0\n mode = "fail"\n}
+       reschedule { attempts = 0 }
+       resources`,
+    );
+  const page = await open(t, cluster, '/ui/jobs/report');
+  for (const code of [3, 4]) {
+    await cluster.submit(report(code));
+    await cluster.api('/v1/jobs/report/dispatch', {});
+    await page.getByRole('row').getByText(`Exit code ${code}`).waitFor();
+  }
+  await page.getByRole('row').getByText('Exit code 3').waitFor();
+  await page.getByRole('navigation', { name: 'Job' }).getByRole('link', { name: 'Runs' }).click();
+  await checkPage(page, 'job-failed-runs');
+  await page.keyboard.press('t');
+  await page.getByRole('button', { name: 'Problems 2' }).click();
+  await checkPage(page, 'job-timeline-runs');
+  await page.getByRole('listitem').filter({ hasText: 'failed: exit code 3' }).getByRole('link').click();
+  await log(page).getByText('Error 3').waitFor();
+
+  // This is the page of the run, which has ended.
+  assert.equal(await page.getByRole('button', { name: /^(Scale|Restart|Revert|Stop)$/ }).count(), 0);
+  await page.getByRole('navigation', { name: 'Job' }).getByRole('link', { name: 'File' }).click();
+  await page.getByText('No changes', { exact: true }).waitFor();
+  await checkPage(page, 'run-file');
 });
 
 test('hostile output is shown as text', async (t) => {
