@@ -23,7 +23,7 @@
   import JobActions from './job/JobActions.svelte';
   import JobFacts from './job/JobFacts.svelte';
   import { jobPath } from './job/paths';
-  import { jobTone } from './job/states';
+  import { jobTone, repeatsFailedUpdate } from './job/states';
   import { tabsOf } from './job/tabs';
   import MaintenanceButton from './routes/MaintenanceButton.svelte';
 
@@ -45,9 +45,9 @@
   const compact = $derived(phone.current && !!current.path);
 
   const awaitsRevert = $derived(!!job?.FailedUpdate && !job.FailedUpdate.RolledBackTo);
-  // The other tabs need the space. If an update has failed, its notice already says what is wrong with the job itself.
+  // The other tabs need the space.
   const shown = $derived(
-    current.path ? problems.filter((p) => !awaitsRevert || p.Object !== 'job').slice(0, 1) : problems,
+    current.path ? problems.filter((p) => !job || !repeatsFailedUpdate(job, p)).slice(0, 1) : problems,
   );
   const firstOwn = $derived(shown.findIndex((p) => p.Object === 'job'));
   const allocation = $derived(tab === 'logs' ? router.param('allocation') : '');

@@ -1,4 +1,4 @@
-import type { JobRow, JobSummary } from '../../lib/schema';
+import type { JobRow, JobSummary, Problem } from '../../lib/schema';
 import { toneOf } from '../../lib/tone';
 
 /** The states of instances, worst first. See api.InstanceStates. */
@@ -38,6 +38,10 @@ export const statesOf = ({
 });
 
 export const runsToCompletion = (job: JobSummary) => job.Type === 'batch' || job.Type === 'sysbatch';
+
+/** Reports whether a problem only repeats that the job's update has failed. Where space is short, it is left out. */
+export const repeatsFailedUpdate = ({ FailedUpdate }: JobSummary, { Object, Impact }: Problem) =>
+  !!FailedUpdate && !FailedUpdate.RolledBackTo && Object === 'job' && !Impact;
 
 /** A job with a problem or a failed update never looks fine, even if its status is "running" or "pending". */
 export function jobTone({ Status, Problem, FailedUpdate }: JobRow) {

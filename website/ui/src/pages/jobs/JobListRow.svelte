@@ -7,7 +7,7 @@
   import type { JobRow } from '../../lib/schema';
   import { outputURL } from '../job/paths';
   import StateBar from '../job/StateBar.svelte';
-  import { jobTone, runsToCompletion, statesOf } from '../job/states';
+  import { jobTone, repeatsFailedUpdate, runsToCompletion, statesOf } from '../job/states';
 
   let { job }: { job: JobRow } = $props();
 
@@ -40,7 +40,7 @@
     {/if}
     {#if job.Run?.Status === 'failed' && job.Run.Message}
       <p class="problem error small" title={job.Run.Message}>{sentence(job.Run.Message)}</p>
-    {:else if job.Problem && !(job.FailedUpdate && job.Problem.Kind === 'update-failed')}
+    {:else if job.Problem && !repeatsFailedUpdate(job, job.Problem)}
       <p class="problem muted small" title={job.Problem.Reason}>
         <span class={job.Problem.Severity}>
           {job.Problem.Object === 'job' ? '' : `${job.Problem.Name}: `}{job.Problem.Summary}.
