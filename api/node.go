@@ -259,7 +259,7 @@ type NodeLoad struct {
 type NodeView struct {
 	Node
 	State       NodeState `json:",omitempty"`
-	Problems    []string  `json:",omitempty"` // one sentence for each problem with the node
+	Problems    []string  `json:",omitempty"` // a line for each problem with the node
 	Held        Resources // resources reserved by the node's allocations
 	Running     int       // number of running instances
 	Allocations int       // number of non-terminal allocations

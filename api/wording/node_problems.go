@@ -1,6 +1,7 @@
 package wording
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -77,31 +78,64 @@ func NodeTroubleProblems(n *api.Node, needsDocker bool) (problems []api.Problem)
 	return problems
 }
 
-// NodeProblems returns api.NodeView.Problems, which programs read. People get the cluster's list instead. disconnected
-// is true if the node is known to have no session.
-func NodeProblems(n *api.Node, disconnected bool) []string {
-	var out []string
-	if n.StatusReason != "" && n.Status != api.NodeReady {
-		out = append(out, string(n.Status)+": "+Reason(n.StatusReason))
-	}
-	if n.Status == api.NodeReady && disconnected {
-		out = append(out,
-			"disconnected from the servers. Its instances keep running but will be replaced if the node goes down")
-	}
-	for _, d := range n.LowDisks {
-		if n.Status != api.NodeDown {
-			out = append(out, LowDisk(d))
+// NodeFacts is what ProblemsOfNode can't see in a node itself.
+type NodeFacts struct {
+	Selector     string // what selects it in a command, if it is down
+	Disconnected bool
+	JustRebooted bool
+	NeedsDocker  bool
+	OtherEdge    bool // an edge that is up could take its visitors
+}
+
+// ProblemsOfNode returns a node's entries in the cluster's list of problems.
+func ProblemsOfNode(n *api.Node, f NodeFacts) (found []api.Problem) {
+	unhealthy, hasFault := unhealthyNodeProblem(n)
+	switch {
+	case n.Status == api.NodeDown:
+		p := NodeDownProblem(n, f.Selector)
+		if f.OtherEdge && n.PublicEdge() { // The alarm goes out before Cube has looked the records up.
+			p.Hint += " " + LeaveDNS
 		}
+		found = append(found, p)
+	case hasFault:
+		found = append(found, unhealthy)
+	case n.Status == api.NodeReady && f.Disconnected:
+		found = append(found, NodeDisconnectedProblem(n))
+	case n.AwaitsReboot() || f.JustRebooted:
+		found = append(found, RebootProblem(n))
 	}
-	isForSandboxes := n.Drivers[api.DriverExec].Healthy && n.Drivers[api.DefaultDriver].Fault == ""
-	for _, t := range driverTroubles(n, !isForSandboxes) {
-		out = append(out, t.text)
+	// A disk doesn't get better when its node goes down.
+	found = slices.Concat(found, NodeDiskProblems(n), UnsupportedSetupProblems(n))
+	if n.Status != api.NodeDown {
+		found = append(found, NodeTroubleProblems(n, f.NeedsDocker)...)
 	}
-	for _, p := range UnsupportedSetupProblems(n) {
-		out = append(out, p.Line())
+	return found
+}
+
+func unhealthyNodeProblem(n *api.Node) (_ api.Problem, ok bool) {
+	works, why := false, ""
+	for _, d := range n.Drivers {
+		if d.Fault != "" {
+			return NodeUnhealthyProblem(n)
+		}
+		works = works || d.Healthy
+		why = max(why, d.Reason) // Any reason will do. max picks the same one in every order of the map.
 	}
-	for _, t := range troublesOf(n) {
-		out = append(out, t.text)
+	if works || why == "" || n.Ineligible {
+		return api.Problem{}, false
 	}
-	return out
+	// An agent reports no fault if its engine has been down since it started. But the node can't run anything.
+	p, _ := NodeUnhealthyProblem(n)
+	p.Severity = api.SeverityWarning // The engine may still be starting.
+	p.Reason = cmp.Or(n.Drivers[api.DefaultDriver].Reason, why) + "."
+	p.Hint = "If the node isn't meant to run tasks, run 'cube node eligibility -disable " + n.Name + "'."
+	return p, true
+}
+
+// NodeProblems returns api.NodeView.Problems, which has a line for each result of ProblemsOfNode.
+func NodeProblems(n *api.Node, f NodeFacts) (lines []string) {
+	for _, p := range ProblemsOfNode(n, f) {
+		lines = append(lines, p.Summary+". "+p.Reason)
+	}
+	return lines
 }

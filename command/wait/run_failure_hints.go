@@ -274,7 +274,8 @@ func (m *runMonitor) driverProblems(ctx context.Context) []string {
 	}
 	var out []string
 	for _, n := range nodes {
-		for _, problem := range wording.NodeProblems(&n.Node, !n.Connected) {
+		facts := wording.NodeFacts{Disconnected: !n.Connected, NeedsDocker: !n.Drivers[api.DriverExec].Healthy}
+		for _, problem := range wording.NodeProblems(&n.Node, facts) {
 			out = append(out, cli.Printable(n.Name+": "+problem))
 		}
 	}

@@ -37,7 +37,7 @@ type checkingDispatcher struct {
 
 func (d checkingDispatcher) Register(_ context.Context, r *Registration) (*RegistrationAnswer, error) {
 	checkUsable(d.t, r)
-	checkUsable(d.t, wording.NodeProblems(r.Node, false))
+	checkUsable(d.t, wording.NodeProblems(r.Node, wording.NodeFacts{}))
 	return &RegistrationAnswer{}, nil
 }
 

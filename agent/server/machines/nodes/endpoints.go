@@ -55,7 +55,7 @@ func (s *Service) nodeView(snapshot *fsm.Snapshot, n *api.Node) *api.NodeView {
 		v.Load = s.dispatcher.Directory(l).Load(n.ID)
 		v.LastContact, v.Connected = c.LastSeen, c.Connected
 	}
-	v.Problems = wording.NodeProblems(n, l != nil && !v.Connected)
+	v.Problems = wording.NodeProblems(n, wording.NodeFacts{Disconnected: l != nil && !v.Connected})
 	if len(v.Problems) > 0 {
 		v.Attributes = maps.Clone(n.Attributes)
 		for name, value := range v.Attributes {

@@ -55,7 +55,7 @@ func nodeMap(s *fsm.Snapshot, job string) (*api.NodeMap, error) {
 		m.Datacenter[i] = n.Datacenter
 		m.Version[i] = n.Version
 		m.State[i] = n.State()
-		if problems := wording.NodeProblems(n, false); len(problems) > 0 {
+		if problems := wording.NodeProblems(n, wording.NodeFacts{}); len(problems) > 0 {
 			m.Problem[i] = problems[0]
 		}
 		held, live, _ := s.NodeHeld(n.ID)

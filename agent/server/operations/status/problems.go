@@ -184,50 +184,12 @@ func (s *Service) nodeProblems(snapshot *fsm.Snapshot, connected func(node strin
 		}
 	}
 	for n := range snapshot.Nodes() {
-		unhealthy, hasFault := unhealthyNodeProblem(n)
-		switch {
-		case n.Status == api.NodeDown:
-			p := wording.NodeDownProblem(n, lost[n.ID])
-			if hasEdge && n.PublicEdge() { // The alarm goes out before Cube has looked the records up.
-				p.Hint += " " + wording.LeaveDNS
-			}
-			found = append(found, p)
-		case hasFault:
-			found = append(found, unhealthy)
-		case n.Status == api.NodeReady && !connected(n.ID):
-			found = append(found, wording.NodeDisconnectedProblem(n))
-		case n.AwaitsReboot() || hasJustRebooted(n, now):
-			found = append(found, wording.RebootProblem(n))
-		}
-		found = append(found, wording.NodeDiskProblems(n)...) // A disk doesn't get better when its node goes down.
-		found = append(found, wording.UnsupportedSetupProblems(n)...)
-		if n.Status != api.NodeDown {
-			// Other nodes may be meant to run without Docker, but a development agent is there to run the examples.
-			found = append(found, wording.NodeTroubleProblems(n, s.cfg.Dev)...)
-		}
+		// Other nodes may be meant to run without Docker, but a development agent is there to run the examples.
+		found = append(found, wording.ProblemsOfNode(n, wording.NodeFacts{Selector: lost[n.ID], NeedsDocker: s.cfg.Dev,
+			Disconnected: !connected(n.ID), JustRebooted: hasJustRebooted(n, now), OtherEdge: hasEdge})...)
 	}
 	slices.SortStableFunc(found, func(a, b api.Problem) int { return cmp.Compare(a.Name, b.Name) })
 	return found
-}
-
-func unhealthyNodeProblem(n *api.Node) (_ api.Problem, ok bool) {
-	works, why := false, ""
-	for _, d := range n.Drivers {
-		if d.Fault != "" {
-			return wording.NodeUnhealthyProblem(n)
-		}
-		works = works || d.Healthy
-		why = max(why, d.Reason) // Any reason will do. max picks the same one in every order of the map.
-	}
-	if works || why == "" || n.Ineligible {
-		return api.Problem{}, false
-	}
-	// An agent reports no fault if its engine has been down since it started. But the node can't run anything.
-	p, _ := wording.NodeUnhealthyProblem(n)
-	p.Severity = api.SeverityWarning // The engine may still be starting.
-	p.Reason = cmp.Or(n.Drivers[api.DefaultDriver].Reason, why) + "."
-	p.Hint = "If the node isn't meant to run tasks, run 'cube node eligibility -disable " + n.Name + "'."
-	return p, true
 }
 
 // jobProblems returns the problems that take a look at each job, for all namespaces. The result is shared.
