@@ -10,12 +10,11 @@ import (
 )
 
 // readProblemsAsync fetches a part of the cluster's list of problems in the background, unless the command prints data.
-// It returns a function that waits for the result. If there is none, that function warns, and returns the problems
-// that its caller knows of.
+// It returns a function that waits for the result. If there is none, that function warns.
 func readProblemsAsync(ctx context.Context, s *cli.Session, cluster api.Cluster, read *cli.ReadFlags,
-	f api.ProblemFilter) func(known ...api.Problem) *api.ProblemList {
+	f api.ProblemFilter) func() *api.ProblemList {
 	if read.PrintsData() {
-		return func(...api.Problem) *api.ProblemList { return &api.ProblemList{} }
+		return func() *api.ProblemList { return &api.ProblemList{} }
 	}
 	var list *api.ProblemList
 	var g errgroup.Group
@@ -32,10 +31,10 @@ func readProblemsAsync(ctx context.Context, s *cli.Session, cluster api.Cluster,
 		}
 		return err
 	})
-	return func(known ...api.Problem) *api.ProblemList {
+	return func() *api.ProblemList {
 		if err := g.Wait(); err != nil {
 			s.WarnIfUnknown("the problems", err)
-			return &api.ProblemList{Problems: known}
+			return &api.ProblemList{}
 		}
 		return list
 	}

@@ -161,7 +161,7 @@ func jobDetail(ctx context.Context, s *cli.Session, cluster api.Cluster, read *c
 		return err
 	}
 	f := read.Format(s)
-	problems := awaitProblems(status.DataProblems...)
+	problems := awaitProblems()
 	show.LeadingProblems(s, problems.Problems, problems.More)
 	if status.Summary.FailedUpdate != nil {
 		show.FailedUpdate(s, &status.Summary)

@@ -189,7 +189,7 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 			MeasureHost: c.MeasureHost, Stores: s.Backups.StoreFacts, Backups: s.Backups.BackupStatus,
 			Announce: s.Notify.Announce, DataDir: c.DataDir, Dev: c.Dev})
 	s.Ingress.TakeProblemsFrom(s.Status.ProblemsByJob)
-	s.Jobs.TakeProblemsFrom(s.Status.ProblemsByJob)
+	s.Jobs.TakeProblemsFrom(s.Status.ProblemsByJob, s.Status.OwnProblems)
 	s.Jobs.TakeServerLossFrom(s.Status.ServerLoss)
 }
 

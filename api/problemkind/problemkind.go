@@ -35,6 +35,7 @@ const (
 	BlocksNode           // the node works, but its instances are in doubt
 	BlocksVolume         // the instances that need it
 	BlocksTask           // some or all of its instances
+	BlocksWork           // what the job is there for, whatever the state of its instances
 )
 
 // Cause is a relation from a problem to another one.
@@ -120,11 +121,13 @@ var rules = map[string]Rule{
 	api.KindRefused:      {w, 0, Long, 0, []Cause{TaskError, Dependency}, 0},
 	api.KindUpdateWaits:  {w, 0, Short, 0, nil, ManualWork},
 	api.KindUpdateFailed: {e, 0, Short, 0, []Cause{TaskError}, 0},
-	api.KindMixedImages:  {w, 0, Long, 0, nil, 0},
-	api.KindRunsSkipped:  {e, 0, Short, 0, []Cause{BlockingRun}, 0},
-	api.KindRunMissed:    {w, 0, Long, 0, []Cause{NoLeader}, 0},
+	api.KindMixedImages:  {w, 0, Long, BlocksWork, nil, 0},
+	api.KindRunsSkipped:  {e, 0, Short, BlocksWork, []Cause{BlockingRun}, 0},
+	api.KindRunMissed:    {w, 0, Long, BlocksWork, []Cause{NoLeader}, 0},
+	"release-failed":     {e, 0, Short, BlocksWork, nil, 0},
+	"task-token":         {e, 0, Short, BlocksWork, nil, 0},
 
-	api.KindRouteFailing: {e, 0, Short, 0, []Cause{LastEdge, TaskOutage, Dependency}, MoveOrUpdate},
+	api.KindRouteFailing: {e, 0, Short, BlocksWork, []Cause{LastEdge, TaskOutage, Dependency}, MoveOrUpdate},
 	api.KindNoEdge:       {w, Brief, Short, 0, []Cause{LastEdge, OwnMachine}, 0},
 	api.KindEdgeProbe:    {w, 0, Short, 0, []Cause{AbsentMachine}, 0},
 	api.KindStaleRecord:  {w, 0, Short, 0, []Cause{OwnMachine}, Drain},

@@ -64,14 +64,6 @@ func RouteFailureProblem(job string, failures []api.RouteFailure) api.Problem {
 		"At "+worst.Route+", "+RouteFailure(worst), hint)
 }
 
-// WithRouteFailures adds what visitors get to a problem of the job that probably causes it.
-func WithRouteFailures(p api.Problem, failures []api.RouteFailure) api.Problem {
-	if len(failures) > 0 {
-		p.Reason += " " + RouteFailureProblem(p.Name, failures).Reason
-	}
-	return p
-}
-
 // Sites are those that suffer from one problem. Lacking has the sites whose own task runs, but depends on one that is
 // down.
 type Sites struct {

@@ -54,9 +54,6 @@ func (s *Service) comparisons() map[string]comparison {
 	return nil
 }
 
-// MixedImages returns the problem of a job whose instances run different code, or nil. Only the leader knows.
-func (s *Service) MixedImages(job string) *api.Problem { return s.comparisons()[job].problem }
-
 func (s *Service) addMixedImages(ctx context.Context, list []api.Problem) []api.Problem {
 	all := s.comparisons()
 	for _, job := range slices.Sorted(maps.Keys(all)) {

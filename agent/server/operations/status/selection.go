@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -44,6 +45,29 @@ func (s *Service) Problems(ctx context.Context, f api.ProblemFilter,
 func (s *Service) ProblemsByJob(ctx context.Context, snapshot *fsm.Snapshot) (map[string][]api.Problem, error) {
 	list, err := s.currentProblems(ctx, snapshot)
 	return byJob(snapshot, list), err
+}
+
+// OwnProblems is like ProblemsByJob, but only has the problems of the jobs and their volumes, whether they are causes
+// or consequences. Each look at a job asks for them, so in a large cluster they are those of the tracker's last pass.
+func (s *Service) OwnProblems(ctx context.Context, snapshot *fsm.Snapshot) (_ map[string][]api.Problem, err error) {
+	var list []api.Problem
+	if !isLarge(snapshot) {
+		list, err = s.currentProblems(ctx, snapshot)
+	} else if l := s.replica.Leadership(); l != nil {
+		list = *cmp.Or(s.tracker.Get(l).list.Load(), &list)
+	}
+	own := map[string][]api.Problem{}
+	for _, cause := range list {
+		for _, p := range append([]api.Problem{cause}, cause.Consequences...) {
+			if p.Object == api.ProblemJob || p.Object == api.ProblemVolume {
+				p.Consequences = nil
+				for _, job := range jobsOf(snapshot, &p) {
+					own[job] = append(own[job], p)
+				}
+			}
+		}
+	}
+	return own, err
 }
 
 // currentProblems is listProblems for a screen that doesn't show the servers. The leader doesn't ask them again, so

@@ -1,7 +1,6 @@
 package jobs
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -123,6 +122,10 @@ func (s *Service) ListJobs(ctx context.Context, q api.Query) ([]*api.JobSummary,
 	return replica.Read(ctx, s.replica, q, replica.Lookup[[]*api.JobSummary]{
 		Keys: replica.StaticKeys(view.AnyJobKeys()...),
 		Get: func(snapshot *fsm.Snapshot) ([]*api.JobSummary, error) {
+			listed, err := s.ownProblems(ctx, snapshot)
+			if err != nil {
+				return nil, err
+			}
 			out := []*api.JobSummary{}
 			unconfirmed := s.allUnconfirmed(snapshot)
 			refusals := s.refusals.Explainer(ctx, snapshot)
@@ -131,8 +134,7 @@ func (s *Service) ListJobs(ctx context.Context, q api.Query) ([]*api.JobSummary,
 					summary := snapshot.Summary(j.Name)
 					summary.Unconfirmed = unconfirmed[j.Name]
 					summary.Refusal = refusals.Worst(j.Name)
-					summary.WorkProblem = cmp.Or(workProblem(snapshot, j, &summary, s.replica.Time()),
-						s.images.MixedImages(j.Name))
+					summary.WorkProblem = workProblem(listed[j.Name])
 					summary.FailedUpdate = failedUpdate(p, snapshot, j, summary.Status)
 					out = append(out, &summary)
 				}
@@ -174,15 +176,22 @@ func (s *Service) Job(ctx context.Context, name string, q api.Query) (*api.JobSt
 				status.Routes = s.ingress.RouteViews(snapshot, job, s.ingress.EdgeViews(snapshot))
 			}
 			status.Summary.Unconfirmed = s.unconfirmed(snapshot, name)
-			status.Summary.WorkProblem = cmp.Or(workProblem(snapshot, job, &status.Summary, s.replica.Time()),
-				s.images.MixedImages(name))
+			listed, err := s.ownProblems(ctx, snapshot)
+			if err != nil {
+				return nil, err
+			}
+			status.Summary.WorkProblem = workProblem(listed[name])
 			status.Summary.FailedUpdate = failedUpdate(api.PermissionsFrom(ctx), snapshot, job, status.Summary.Status)
 			_, status.RolledBack, _, _ = reason.RolledBack.Parse(job.Origin)
 			status.Releases = releaseStatus(snapshot, job)
 			status.Autoscaling = s.autoscale.AutoscaleStatus(job)
 			status.LostSecrets = s.secrets.LostSecrets(snapshot, job)
 			status.Refusals = s.refusals.Explainer(ctx, snapshot).All(job)
-			status.DataProblems = s.volumeProblems(ctx, snapshot, job)
+			for _, p := range listed[name] {
+				if p.Object == api.ProblemVolume && len(status.DataProblems) < api.MaxProblems {
+					status.DataProblems = append(status.DataProblems, p)
+				}
+			}
 			status.Launches = periodic.Status(snapshot, job, s.replica.Time())
 			status.Readiness = readiness.Judge(status, s.readinessFacts(snapshot, job))
 			return status, nil

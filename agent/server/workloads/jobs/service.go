@@ -43,6 +43,7 @@ type Service struct {
 	conflicts  *conflicts.Service
 
 	problemsByJob ProblemSource
+	ownProblems   ProblemSource
 	serverLoss    ServerLossSource
 	memory        int64 // the machine's
 }
@@ -51,7 +52,7 @@ type Service struct {
 type ProblemSource func(context.Context, *fsm.Snapshot) (map[string][]api.Problem, error)
 
 // TakeProblemsFrom must be called before the service is used. The list's owner is built later, as it needs all others.
-func (s *Service) TakeProblemsFrom(source ProblemSource) { s.problemsByJob = source }
+func (s *Service) TakeProblemsFrom(all, own ProblemSource) { s.problemsByJob, s.ownProblems = all, own }
 
 // ServerLossSource returns what would happen to the servers if the machines of the given nodes died.
 type ServerLossSource func(context.Context, []*api.Node) api.ServerLoss

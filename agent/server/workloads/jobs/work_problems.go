@@ -6,6 +6,7 @@ import (
 
 	"cube/agent/server/security/access"
 	"cube/api"
+	"cube/api/problemkind"
 	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
@@ -32,17 +33,14 @@ func workProblems(s *fsm.Snapshot, j *api.Job, summary *api.JobSummary, now time
 	return found
 }
 
-// workProblem sums up the workProblems for api.JobSummary.WorkProblem. It returns nil if there are none.
-func workProblem(s *fsm.Snapshot, j *api.Job, summary *api.JobSummary, now time.Time) *api.Problem {
-	all := workProblems(s, j, summary, now)
-	switch {
-	case len(all) == 0:
-		return nil
-	case all[0].Kind == api.KindRouteFailing:
-		return new(wording.RouteFailureProblem(j.Name, summary.RouteFailures))
-	default:
-		return new(wording.WithRouteFailures(all[0], summary.RouteFailures))
+// workProblem returns api.JobSummary.WorkProblem, given the job's entries in the cluster's list.
+func workProblem(listed []api.Problem) *api.Problem {
+	for _, p := range listed {
+		if problemkind.Of(p.Kind).Blocks == problemkind.BlocksWork {
+			return &p
+		}
 	}
+	return nil
 }
 
 // routeProblems returns a problem for each task that has failing routes.
