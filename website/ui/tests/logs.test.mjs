@@ -229,7 +229,7 @@ test('an update that did not go live leads to the output of its crash', async (t
 
 test('each failed run has its reason, and leads to its output', async (t) => {
   const report = (code) =>
-    task('report', `echo "Error ${code}"; exit ${code}`).replace(
+    task('summary', `echo "Error ${code}"; exit ${code}`).replace(
       '  resources',
       `type = "batch"
        periodic { crons = ["0 3 29 2 *"] }
@@ -237,10 +237,10 @@ test('each failed run has its reason, and leads to its output', async (t) => {
        reschedule { attempts = 0 }
        resources`,
     );
-  const page = await open(t, cluster, '/ui/jobs/report');
+  const page = await open(t, cluster, '/ui/jobs/summary');
   for (const code of [3, 4]) {
     await cluster.submit(report(code));
-    await cluster.api('/v1/jobs/report/dispatch', {});
+    await cluster.api('/v1/jobs/summary/dispatch', {});
     await page.getByRole('row').getByText(`Exit code ${code}`).waitFor();
   }
   await page.getByRole('row').getByText('Exit code 3').waitFor();
