@@ -103,8 +103,11 @@ func TestRetryAfterDelaysTheNextAttempt(t *testing.T) {
 		l.submit(t, "first")
 		for i, wait := range []time.Duration{5 * time.Second, 10 * time.Second, 100 * time.Second} {
 			synctest.Sleep(wait)
-			if len(l.received) != i+1 {
-				t.Fatalf("got %d attempts after another %s, want %d", len(l.received), wait, i+1)
+			l.mu.Lock()
+			attempts := len(l.received)
+			l.mu.Unlock()
+			if attempts != i+1 {
+				t.Fatalf("got %d attempts after another %s, want %d", attempts, wait, i+1)
 			}
 		}
 	})
