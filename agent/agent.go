@@ -44,7 +44,7 @@ type Agent struct {
 
 	addresses       *address.Book
 	detectedAddress bool        // the user has not chosen the advertised address
-	restarting      atomic.Bool // see ErrAddressChanged and ErrCopy
+	restarting      atomic.Bool // see ErrAddressChanged, ErrCopy and ErrRebuild
 
 	clientGeneration *generation.Counter // nil on server-only agents and with -dev
 

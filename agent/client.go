@@ -83,6 +83,7 @@ func (a *Agent) newClient() error {
 	if a.cfg.Executable != "" && a.cfg.Client.Drivers == nil {
 		cfg.GuardPause = pauseGuard{DataDir: dir}.start
 	}
+	cfg.Leases = a.leaseHost(dir)
 	cfg.AgentPorts = a.ownPorts()
 	cfg.LogLimits = a.cfg.Client.LogLimits
 	cfg.ExternalAddress = a.addresses.External

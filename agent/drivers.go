@@ -20,6 +20,7 @@ import (
 	"cube/client/driver/qemu"
 	"cube/client/driver/sandbox"
 	"cube/client/driver/supervised"
+	"cube/client/storage/lease"
 )
 
 // hostDrivers returns a factory for the production drivers: docker, plus those that are enabled. The docker driver
@@ -77,10 +78,14 @@ func (a *Agent) driverEnabled(name string) bool {
 }
 
 // Supervise implements the hidden command that supervises a single program. See package supervised.
-// The command also runs a pauseGuard.
+// The command also runs a pauseGuard, and a lease.Keeper.
 func Supervise(args []string) int {
 	if len(args) == 1 && args[0] == guardFlag {
 		return guardPause(os.Stdin)
+	}
+	if len(args) == 1 && args[0] == lease.Flag {
+		keepHelperSmall()
+		return lease.Serve()
 	}
 	return sandbox.Supervise(args)
 }

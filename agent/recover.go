@@ -10,12 +10,16 @@ import (
 
 	"cube/agent/config"
 	"cube/agent/server/core/replica"
+	"cube/agent/server/machines/membership"
 	"cube/agent/server/storage/backup"
 	"cube/agent/server/storage/volumebackup"
 	"cube/api"
 	"cube/api/rest"
 	"cube/internal/protocol/seal"
 )
+
+// ErrRebuild is returned by Run once a user has made its server the only voter. The caller should run a new Agent.
+var ErrRebuild = membership.ErrRebuild
 
 // Recover reconfigures the server whose state is in dataDir as the cluster's only voter and returns a message for the
 // user. Use it when a majority of servers have been permanently lost. The agent must not be running.

@@ -100,7 +100,13 @@ func (a *Agent) Run(ctx context.Context) error {
 	}
 	if a.server != nil {
 		sessions := a.httpServer().SessionHandler()
-		servers = stage{func(ctx context.Context) error { return a.server.Run(ctx, sessions) }, a.joinAsServer}
+		servers = stage{func(ctx context.Context) error {
+			err := a.server.Run(ctx, sessions)
+			if errors.Is(err, ErrRebuild) {
+				a.restarting.Store(true)
+			}
+			return err
+		}, a.joinAsServer}
 	}
 	joining := a.joinAddresses()
 	members := stage{func(ctx context.Context) error { return a.pool.Run(ctx, joining) }}
@@ -121,6 +127,11 @@ func (a *Agent) Run(ctx context.Context) error {
 	err := runStages(context.WithoutCancel(ctx), timeout,
 		request, httpAPI, clients, a.edgeStage(), a.tunnelStage(), servers, members)
 	a.knownServers.writer.Flush()
+	if errors.Is(err, ErrRebuild) {
+		if _, err := Recover(a.cfg.DataDir); err != nil {
+			return fmt.Errorf("failed to go on without the other servers: %w", err)
+		}
+	}
 	if a.cfg.Dev {
 		err = errors.Join(err, os.RemoveAll(a.cfg.DataDir))
 	}

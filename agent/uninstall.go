@@ -24,6 +24,7 @@ import (
 	"cube/client/network/edge"
 	"cube/client/network/edge/vip"
 	"cube/client/network/tunnel"
+	"cube/client/storage/lease"
 	"cube/client/storage/volumestore"
 	"cube/internal/lib/dirtree"
 	"cube/internal/lib/signal"
@@ -292,6 +293,7 @@ func (i *Installation) removeInstances(ctx context.Context, volumes []string) er
 }
 
 func (i *Installation) removeNetwork(ctx context.Context) error {
+	lease.Process{ClientDir: i.path("client")}.Stop()
 	if _, err := edge.Stop(edgeDir(i.DataDir)); err != nil || os.Geteuid() != 0 {
 		return err
 	}

@@ -29,6 +29,7 @@ type Cluster interface {
 	Admissions
 	Volumes
 	VolumeBackups
+	Recoveries
 	Secrets
 	Certificates
 	Images
@@ -225,6 +226,7 @@ type Servers interface {
 	RaftPeers(ctx context.Context) ([]RaftPeer, error)
 	RemovePeer(ctx context.Context, id string, r ServerRemoval, w WriteMeta) error
 	Leave(ctx context.Context) error
+	ContinueAlone(ctx context.Context, w WriteMeta) error
 	AcquireRestartLock(ctx context.Context, w WriteMeta) (*RestartLock, error)
 }
 

@@ -10,6 +10,7 @@ type ClusterStatus struct {
 	Voters   int
 	Healthy  int // healthy voters
 	Spare    int // number of additional voters that can fail without losing quorum
+	Leases   int `json:",omitzero"` // volumes whose writers freeze without a majority of the voters
 	Nodes    NodeCounts
 	Refused  []RefusedClient `json:",omitempty"`
 	Capacity Fill            // total resources across ready, eligible nodes

@@ -57,6 +57,7 @@ type Job struct {
 	Tasks       []*Task           // required; sorted by name; never empty
 
 	Parameterized *Parameterized `json:",omitempty"` // nil unless the job runs on dispatch
+	Failover      *Failover      `json:",omitempty"` // nil unless Cube may recover the job's volumes by itself
 
 	Together bool `json:",omitempty"` // all instances run on one node, and share networks
 	// AutoVolumes gives each VOLUME that a task doesn't declare a volume with PerInstance, as Compose does. Without

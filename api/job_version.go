@@ -63,6 +63,6 @@ func (j *Job) spec() *Job {
 	return &Job{
 		Name: j.Name, Type: j.Type, Datacenters: j.Datacenters, Priority: j.Priority, Meta: j.Meta,
 		Scheduler: j.Scheduler, Together: j.Together, AutoVolumes: j.AutoVolumes,
-		Periodic: j.Periodic, Parameterized: j.Parameterized, Tasks: j.Tasks,
+		Periodic: j.Periodic, Parameterized: j.Parameterized, Failover: j.Failover, Tasks: j.Tasks,
 	}
 }

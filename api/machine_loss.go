@@ -22,13 +22,15 @@ const (
 	LossHarmless  LossOutcome = "harmless"  // nothing stops
 	LossRestarts  LossOutcome = "restarts"  // Cube restarts it on another node
 	LossUnchecked LossOutcome = "unchecked" // likewise if there is room, which Cube has not checked
+	LossFailover  LossOutcome = "failover"  // Cube recovers its data on another node
 	LossCommand   LossOutcome = "command"   // it waits for a person
 	LossStuck     LossOutcome = "stuck"     // no other node can run it
 )
 
 // Rank is higher for worse outcomes.
 func (o LossOutcome) Rank() int {
-	return slices.Index([]LossOutcome{LossHarmless, LossRestarts, LossUnchecked, LossCommand, LossStuck}, o)
+	return slices.Index([]LossOutcome{LossHarmless, LossRestarts, LossUnchecked, LossFailover, LossCommand, LossStuck},
+		o)
 }
 
 // MachineLoss is the forecast for one machine.
@@ -41,11 +43,17 @@ type MachineLoss struct {
 	Edge    EdgeLoss    `json:",omitempty"`
 	Outages []Outage    `json:",omitempty"` // worst first; at most MaxOutages
 	// Unplaced is set if an instance would find no other node, although its task keeps running.
-	Unplaced *NodeLoss    `json:",omitempty"`
-	Data     []DataAtRisk `json:",omitempty"`
+	Unplaced *NodeLoss          `json:",omitempty"`
+	Data     []DataAtRisk       `json:",omitempty"`
+	Failover []FailoverForecast `json:",omitempty"` // for each job with volumes there
 	// Recover is the command that gets on without the machine. It is empty unless instances would wait for its data.
 	Recover string   `json:",omitempty"`
 	Lines   []string // all of this in sentences; never nil
+}
+
+// FailsOver reports whether a job's data would come back by itself.
+func (m *MachineLoss) FailsOver(job string) bool {
+	return slices.ContainsFunc(m.Failover, func(f FailoverForecast) bool { return f.Job == job && f.Lacks == "" })
 }
 
 // MaxOutages is how many outages a MachineLoss lists.
@@ -82,6 +90,14 @@ type Outage struct {
 	Lacks   Filter `json:",omitzero"` // for LossStuck: what the best other node lacks, if that is the reason
 	// LocalImage is set if the task's image was built or loaded on its node, so that no other may have it.
 	LocalImage bool `json:",omitempty"`
+}
+
+// FailoverForecast says whether a job's data would come back by itself if its machine died.
+type FailoverForecast struct {
+	Job    string
+	After  time.Duration `json:",omitempty"` // how long Cube would wait; zero if the job has no failover
+	AtMost time.Duration `json:",omitempty"` // how many of the latest writes would be lost
+	Lacks  string        `json:",omitempty"` // why it would need a person; empty if it would not
 }
 
 // DataAtRisk is a volume or a host path, and how much of it would be lost right now.

@@ -42,8 +42,8 @@ type Problem struct {
 	MoreConsequences int       `json:",omitempty"` // number of those that are not listed
 
 	// These are only for messages. Visitors names the sites and what they get, in one line. Cause is opaque, and
-	// changes if a task fails in another way.
-	Visitors, Cause string `json:"-"`
+	// changes if a task fails in another way. Outcome is the part of Reason that says what Cube has done about it.
+	Visitors, Cause, Outcome string `json:"-"`
 
 	Subjects []ProblemSubject `json:",omitempty"` // only in the doctor's findings; sorted by name
 }
@@ -148,6 +148,9 @@ const (
 	KindBackupOverdue   = "backup-overdue"
 	KindBackupGap       = "backup-gap"
 	KindBackupBehind    = "backup-behind"
+	KindFailedOver      = "failed-over"
+	KindFailoverUnready = "failover-unready"
+	KindFailoverBlocked = "failover-blocked"
 )
 
 // ProblemObject is the type of a problem's subject.

@@ -28,6 +28,9 @@ func (j *Job) Validate() error {
 	if err := j.validateSize(); err != nil {
 		return Errorf(CodeInvalid, "job %q: %w", j.Name, err)
 	}
+	if err := j.validateFailover(); err != nil {
+		return Errorf(CodeInvalid, "job %q: %w", j.Name, err)
+	}
 	if err := j.validateTogether(); err != nil {
 		return Errorf(CodeInvalid, "job %q: %w", j.Name, err)
 	}

@@ -16,7 +16,6 @@ type VolumeBackups interface {
 	VerifyVolumeBackups(ctx context.Context, name string, of VolumeBackupSelector, w WriteMeta) error
 	ExpireVolumeBackups(ctx context.Context, name string, r VolumeBackupExpiry, w WriteMeta) ([]VolumeBackup, error)
 	RestoreVolume(ctx context.Context, name string, r VolumeRestoreRequest, w WriteMeta) (*VolumeMove, error)
-	PlanNodeRecovery(ctx context.Context, node string) (*NodeRecovery, error)
 	RehearseVolumeBackup(ctx context.Context, name string, r RehearsalRequest, progress func(VolumeBackupProgress),
 		w WriteMeta) (*Rehearsal, error)
 	ReadVolumeBackup(ctx context.Context, name string, of VolumeBackupSelector, path string) (io.ReadCloser, error)
@@ -177,21 +176,24 @@ type VolumeRestoreRequest struct {
 	NotBefore time.Time `json:",omitzero"`
 	// NoUndo deletes the data that is replaced, instead of keeping it in the node's trash.
 	NoUndo bool `json:",omitempty"`
+
+	Failover FailoverLoss `json:"-"` // only the leader sets it
 }
 
 // VolumeRestore is the source of a VolumeMove that restores a backup or recovers a copy.
 type VolumeRestore struct {
 	Source    RestoreSource `json:",omitempty"`
 	ID        string
-	Time      time.Time `json:",omitzero"` // the moment that the data is from; only set for a backup
-	Replay    LogReplay `json:",omitempty"`
-	Lineage   string    // names the data in the backup
-	AfterStop bool      `json:",omitempty"` // see VolumeBackup
-	Moment    string    `json:",omitempty"` // is the same for the backups that were copied in one pause
-	Job       string    // the volume's owner, or only its namespace's prefix
-	Replace   bool      `json:",omitempty"` // the user has accepted the loss of the volume's data
-	NoUndo    bool      `json:",omitempty"` // see VolumeRestoreRequest
-	Off       bool      `json:",omitempty"` // the machine of VolumeMove.From is off, so nobody stops its instances
+	Time      time.Time    `json:",omitzero"` // the moment that the data is from; only set for a backup
+	Replay    LogReplay    `json:",omitempty"`
+	Lineage   string       // names the data in the backup
+	AfterStop bool         `json:",omitempty"` // see VolumeBackup
+	Moment    string       `json:",omitempty"` // is the same for the backups that were copied in one pause
+	Job       string       // the volume's owner, or only its namespace's prefix
+	Replace   bool         `json:",omitempty"` // the user has accepted the loss of the volume's data
+	NoUndo    bool         `json:",omitempty"` // see VolumeRestoreRequest
+	Off       bool         `json:",omitempty"` // the machine of VolumeMove.From is off, so nobody stops its instances
+	Failover  FailoverLoss `json:",omitzero"`  // zero unless a failover has begun the restore
 }
 
 // LogReplay says how much of a database's log a restore adds after the end of its backup. It is empty for none.

@@ -128,6 +128,7 @@ func (c *Client) completeNode(n *api.Node) {
 	n.Installation = c.cfg.Installation
 	n.BootID = c.cfg.BootID
 	n.Network = c.link.ClusterState().Network
+	c.leases.Fingerprint(n)
 	if c.cfg.EdgeProcess != nil {
 		c.cfg.EdgeProcess.Fingerprint(n)
 	}
@@ -182,6 +183,7 @@ func (c *Client) Run(ctx context.Context) (err error) {
 		return err
 	}
 	close(c.started)
+	c.leases.Open()
 	c.node.Detect(ctx)
 	c.loop.Restore(c.saved)
 	c.saved = nil

@@ -14,6 +14,7 @@ import (
 	"cube/client/operations/doctor"
 	"cube/client/operations/logs/logship"
 	"cube/client/operations/logs/logstore"
+	"cube/client/storage/lease"
 	"cube/client/storage/pause"
 	"cube/client/storage/volumestore"
 	"cube/client/workloads/health/probe"
@@ -85,6 +86,7 @@ type Config struct {
 	// GuardPause, if set, starts something that outlives the agent, and resumes the instances if the agent dies or the
 	// limit passes before dismiss is called.
 	GuardPause func(pause.Writers) (dismiss func(), err error)
+	Leases     lease.Host  // nil if the node can't freeze containers
 	Restic     restic.Twin // nil except in tests
 	// Connect opens a session with the server at addr. It must return when ctx is done.
 	Connect func(ctx context.Context, addr string, h link.Hello) (link.Conn, error)

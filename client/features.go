@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"path/filepath"
+	"slices"
 	"sync"
 
 	"cube/client/core/link"
@@ -16,6 +17,7 @@ import (
 	"cube/client/security/memfile"
 	"cube/client/security/secrets"
 	"cube/client/storage"
+	"cube/client/storage/lease"
 	"cube/client/storage/pause"
 	"cube/client/workloads/console"
 	"cube/client/workloads/health"
@@ -35,6 +37,7 @@ type features struct {
 	relay   *secrets.Relay
 	// storage
 	pauses  *pause.Manager
+	leases  *lease.Manager
 	storage *storage.Service
 	// workloads
 	starter  start.Starter
@@ -68,6 +71,8 @@ func (c *Client) buildFeatures() {
 		Files: c.files, Fetch: c.link.FetchSecrets, RetryDelay: link.RetryDelay, Servers: cfg.Servers, Relay: c.relay})
 
 	c.pauses = pause.New(pause.Config{Runner: c.runner, Drivers: c.drivers, Log: c.log, Guard: cfg.GuardPause})
+	c.leases = lease.New(lease.Config{Host: cfg.Leases, Dir: lease.Dir(cfg.DataDir), Runner: c.runner, Log: c.log,
+		Servers: c.knownServers, Changed: c.FingerprintSoon})
 	c.storage = storage.New(storage.Config{Runner: c.runner, Node: c.node, NodeName: cfg.Name, Log: c.log,
 		Volumes: cfg.Volumes, HostPaths: cfg.HostPaths, Restic: cfg.Restic, Register: c.link.RegisterIfChanged,
 		Redactor: c.secrets.Redactor, PauseWriters: c.pauses.PauseWriters, Rehearsals: c.rehearsalsDir()})
@@ -99,6 +104,11 @@ func (c *Client) rehearsalsDir() string {
 	return filepath.Join(c.dir.Path(), "rehearsals")
 }
 
+// knownServers returns the addresses from gossip and from the last registration, sorted.
+func (c *Client) knownServers() []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.cfg.Servers(), c.link.ClusterState().Servers))))
+}
+
 // runnerFeatures returns the features that the runner calls, in the order in which it calls them.
 func (c *Client) runnerFeatures() []*runner.Feature {
 	return []*runner.Feature{
@@ -106,6 +116,7 @@ func (c *Client) runnerFeatures() []*runner.Feature {
 		c.health.Feature(),
 		c.consoles.Feature(),
 		c.pauses.Feature(),
+		c.leases.Feature(),
 		c.storage.Feature(),
 		c.network.Feature(),
 		c.shipping.Feature(),
@@ -127,6 +138,7 @@ func (c *Client) startFeatures(ctx context.Context, running *sync.WaitGroup) {
 	running.Go(func() { c.relay.Run(ctx) })
 	running.Go(func() { c.disks.Run(ctx) })
 	running.Go(func() { c.scores.Run(ctx) })
+	running.Go(func() { c.leases.Run(ctx) })
 	running.Go(func() { c.storage.MeasureVolumes(ctx) })
 	running.Go(func() { c.metering.Record(ctx) })
 	running.Go(func() { c.logHistory.Sweep(ctx, c.link.PurgedJobs) })

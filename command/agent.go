@@ -128,7 +128,8 @@ func runAgent(ctx context.Context, s *cli.Session, a *agent.Agent, cfg config.Co
 		switch {
 		case err == nil:
 			return nil
-		case !errors.Is(err, agent.ErrAddressChanged) && !errors.Is(err, agent.ErrCopy):
+		case !errors.Is(err, agent.ErrAddressChanged) && !errors.Is(err, agent.ErrCopy) &&
+			!errors.Is(err, agent.ErrRebuild):
 			return cli.Failed(err, "running the agent")
 		}
 		cfg, err = restartConfig(cfg)

@@ -121,6 +121,9 @@ func serversLine(c *api.ClusterStatus) string {
 		line += "no fault tolerance"
 	case c.Spare == 0 && c.Healthy > c.Voters/2:
 		line += "cannot lose another"
+		if c.Leases > 0 {
+			line += ": that would freeze the jobs with failover"
+		}
 	case c.Spare == 0:
 		line += "no quorum: the cluster cannot accept changes"
 	default:

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"slices"
 	"time"
 
 	"cube/api"
+	"cube/api/wording"
 	"cube/command/cli"
 	"cube/command/show"
 	"cube/command/wait"
@@ -119,6 +121,9 @@ $ cube node drain -cancel n2`,
 			if err != nil {
 				return cli.Failed(err, "draining node %q", args[0])
 			}
+			if o.reboot {
+				warnOfFreeze(ctx, s, cluster, node.Name)
+			}
 			if o.detach {
 				fmt.Fprintf(s.Stdout, "Node %s (%s): %s\n", cli.Printable(node.Name), cli.Format{}.ID(node.ID),
 					cli.Printable(show.DrainText(node.Drain, s.Now())))
@@ -126,6 +131,20 @@ $ cube node drain -cancel n2`,
 			}
 			return wait.ForDrain(ctx, s, cluster, node)
 		},
+	}
+}
+
+// warnOfFreeze warns before the reboot of a server that the leases can't do without.
+func warnOfFreeze(ctx context.Context, s *cli.Session, cluster api.Cluster, machine string) {
+	c, _, err := cluster.ClusterStatus(ctx, api.Query{})
+	if err != nil {
+		s.WarnIfUnknown("the servers", err)
+		return
+	}
+	isNeeded := func(server api.ServerStatus) bool { return server.Name == machine && server.Voter && server.Healthy }
+	if c.Leases > 0 && c.Spare == 0 && slices.ContainsFunc(c.Servers, isNeeded) {
+		s.PrintWarnings([]api.Problem{{Summary: "A server is missing, and " + machine + " is one too",
+			Reason: wording.FreezeRisk, Hint: "Bring it back first: see 'cube status'."}})
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 
 	"cube/api"
 	"cube/api/wording"
@@ -16,8 +15,11 @@ import (
 	"cube/command/wait"
 )
 
-// machineRecovery is a run of 'cube node recover'. It only sends ordinary restores, releases and a removal, so the
-// servers check them for data loss as usual.
+// maxLostMachines is far more than a person can decide about at once.
+const maxLostMachines = 100
+
+// machineRecovery is a run of 'cube node recover'. It gets the user's consent, has the leader recover the volumes, and
+// removes the machine.
 type machineRecovery struct {
 	read     cli.ReadFlags
 	onlyPlan bool
@@ -33,7 +35,7 @@ type machineRecovery struct {
 func newNodeRecover(m *cli.Meta) *cli.Command {
 	var r machineRecovery
 	return &cli.Command{
-		Meta: m, Name: "node recover", Args: "<machine>", Min: 1, Max: 1, Predict: cli.PredictMachines,
+		Meta: m, Name: "node recover", Args: "<machine>...", Min: 1, Max: maxLostMachines, Predict: cli.PredictMachines,
 		MayLoseData: true, ReplacesCopy: true,
 		ReadsInput: true,
 		Synopsis:   "Recover from a lost machine",
@@ -46,11 +48,15 @@ The volumes of an instance come back from one moment, and a volume without backu
 that Cube can't restore by itself, the other instances' volumes are still restored, but the machine stays, and the exit
 code is 2. To restore one volume and leave the rest, use 'cube volume restore'.
 
-If you press Ctrl-C, the restores continue. Run the command again to finish. In a script, give -machine-is-off, and
+If all servers but one are lost, run the command as root on that one, name the others, and give -machine-is-off for
+each. That server first goes on alone, and loses the changes that had not reached it.
+
+If you press Ctrl-C, the leader goes on. Run the command again to remove the machine. In a script, give -machine-is-off, and
 -accept-loss for each volume.`,
 		Example: `
 $ cube node recover m2
-$ cube node recover -machine-is-off m2 -accept-loss data_db m2`,
+$ cube node recover -machine-is-off m2 -accept-loss data_db m2
+$ cube node recover -machine-is-off m1 -machine-is-off m2 m1 m2`,
 		Flags: func(f *flag.FlagSet) {
 			f.BoolVar(&r.onlyPlan, "plan", false, "Only show the plan.")
 			r.read.DeclareData(f)
@@ -62,8 +68,35 @@ $ cube node recover -machine-is-off m2 -accept-loss data_db m2`,
 func (r *machineRecovery) run(ctx context.Context, s *cli.Session, c api.Cluster, args []string) error {
 	r.s = s
 	r.cluster = c
-	r.named = args[0]
-	if err := r.find(ctx, args[0]); err != nil {
+	if len(args) > 1 && r.read.PrintsData() {
+		return errors.New("with -json or -t, name one machine at a time")
+	}
+	rebuilt := false
+	if !r.onlyPlan && !r.read.PrintsData() {
+		var err error
+		rebuilt, err = regainLeader(ctx, s, c)
+		if err != nil {
+			return err
+		}
+	}
+	var failures []error
+	for _, name := range args { // One that needs a decision doesn't hold up the others.
+		r.machine = machine{}
+		err := r.recoverMachine(ctx, name)
+		wasOnlyServer := rebuilt && api.CodeOf(err) == api.CodeNotFound
+		if err != nil && !wasOnlyServer {
+			failures = append(failures, err)
+		}
+	}
+	if len(failures) == 1 {
+		return failures[0]
+	}
+	return errors.Join(failures...)
+}
+
+func (r *machineRecovery) recoverMachine(ctx context.Context, name string) error {
+	r.named = name
+	if err := r.find(ctx, name); err != nil {
 		return err
 	}
 	if !r.read.PrintsData() {
@@ -77,7 +110,7 @@ func (r *machineRecovery) run(ctx context.Context, s *cli.Session, c api.Cluster
 		defer stop()
 		err := r.carryOut(ctx)
 		if ctx.Err() != nil {
-			return fmt.Errorf("interrupted, but restores that have begun continue. To finish, run %s", r.retryCommand())
+			return fmt.Errorf("interrupted, but the leader goes on with what has begun. To finish, run %s", r.retryCommand())
 		}
 		if err != nil {
 			return err
@@ -98,7 +131,7 @@ func (r *machineRecovery) run(ctx context.Context, s *cli.Session, c api.Cluster
 
 // hasWork reports whether anything can be done before the user has decided about the blocked steps.
 func (r *machineRecovery) hasWork() bool {
-	acts := func(s api.RecoveryStep) bool { return s.Action == api.RecoverRestore || s.Releases() }
+	acts := func(s api.RecoveryStep) bool { return s.Acts() }
 	return len(r.blocked()) == 0 || len(r.plan.Locked) > 0 || slices.ContainsFunc(r.plan.Steps, acts)
 }
 
@@ -261,160 +294,84 @@ func (r *machineRecovery) getConsent() error {
 	return nil
 }
 
+// carryOut has the leader recover the volumes, and follows the restores. The last answer has what is left, and proves
+// that the machine hasn't come back.
 func (r *machineRecovery) carryOut(ctx context.Context) error {
 	r.monitor = wait.NewMonitorFor(r.s, r.cluster, &r.read)
-	failures := r.forEachStep(ctx, r.startRestore)
-	if err := r.refusedOutright(failures); err != nil {
-		return err
+	request := api.RecoveryRequest{Since: r.plan.At}
+	for _, step := range r.plan.Steps {
+		request.Steps = append(request.Steps,
+			api.AcceptedStep{Volume: step.Volume, Action: step.Action, Until: step.Until})
 	}
-	for i := range r.plan.Steps {
-		if move := r.plan.Steps[i].Move; move != nil {
-			failures[i] = r.follow(ctx, move)
+	var left *api.NodeRecovery
+	for round := 0; round < 2 || slices.ContainsFunc(left.Steps, isRestoring); round++ {
+		var err error
+		left, err = cli.Write(ctx, r.s, func(ctx context.Context, w api.WriteMeta) (*api.NodeRecovery, error) {
+			return r.cluster.RecoverNode(ctx, r.plan.NodeID, request, w)
+		})
+		switch {
+		case api.CodeOf(err) == api.CodeNotFound: // It is only a server, or it was removed and nothing waits for it.
+			left = &api.NodeRecovery{}
+		case err != nil && round > 0:
+			return fmt.Errorf("%w. The volumes that were restored stay in use: see 'cube status'", err)
+		case err != nil:
+			return err
+		}
+		if err := r.follow(ctx, left); err != nil {
+			return err
 		}
 	}
-	r.blockReleasesOfFailedJobs(failures)
-	// The releases come last, so that their instances follow the restored volumes.
-	releaseErrs := r.forEachStep(ctx, r.release)
-	for i, err := range releaseErrs {
-		if step := &r.plan.Steps[i]; step.Releases() && err == nil {
-			r.monitor.Log(true, cli.Printable("Released volume "+step.Volume))
-		}
-		failures[i] = cmp.Or(failures[i], err)
-	}
-	if err := r.releaseLocks(ctx); err != nil {
-		return err
-	}
-	if err := r.blockRemainingSteps(ctx, failures); err != nil {
-		return err
-	}
+	r.noteOutcome(left)
 	if len(r.blocked()) > 0 || r.plan.Removed {
 		return nil
 	}
 	return r.remove(ctx)
 }
 
-// blockReleasesOfFailedJobs blocks the releases of each job whose restore has failed. The job could not start anyway,
-// so it should keep its other data.
-func (r *machineRecovery) blockReleasesOfFailedJobs(failures []error) {
-	for i, failure := range slices.Clone(failures) {
-		if failure == nil {
+func isRestoring(s api.RecoveryStep) bool { return s.Move != nil }
+
+// step returns the plan's step for a volume, which it adds if there is none.
+func (r *machineRecovery) step(volume string) *api.RecoveryStep {
+	i := slices.IndexFunc(r.plan.Steps, func(s api.RecoveryStep) bool { return s.Volume == volume })
+	if i < 0 {
+		i = len(r.plan.Steps)
+		r.plan.Steps = append(r.plan.Steps, api.RecoveryStep{Volume: volume})
+	}
+	return &r.plan.Steps[i]
+}
+
+func (r *machineRecovery) follow(ctx context.Context, left *api.NodeRecovery) error {
+	for _, step := range left.Steps {
+		move := step.Move
+		if move == nil {
 			continue
 		}
-		for k := range r.plan.Steps {
-			if step := &r.plan.Steps[k]; step.Releases() && step.Job == r.plan.Steps[i].Job {
-				failures[k] = fmt.Errorf("it must stay with volume %s", r.plan.Steps[i].Volume)
-				step.Action = api.RecoverBlocked
-			}
+		waitErr := wait.ForVolumeMove(ctx, r.monitor, r.cluster, move)
+		if err := cmp.Or(waitErr, ctx.Err()); err != nil {
+			return err
 		}
-	}
-}
-
-// refusedOutright returns the first refusal for data loss, unless a restore has begun. The servers refuse, for example,
-// if the machine turns out to be running.
-func (r *machineRecovery) refusedOutright(failures []error) error {
-	i := slices.IndexFunc(failures, func(err error) bool { return api.CodeOf(err) == api.CodeDataLoss })
-	if i < 0 || slices.ContainsFunc(r.plan.Steps, func(s api.RecoveryStep) bool { return s.Move != nil }) {
-		return nil
-	}
-	return failures[i]
-}
-
-// forEachStep calls do for each step, and returns the errors by step. The first attempts run concurrently, because the
-// leader waits several seconds in each one for the machine to answer. Retries run one at a time.
-func (r *machineRecovery) forEachStep(ctx context.Context,
-	do func(context.Context, *api.RecoveryStep, api.WriteMeta) error) []error {
-	const atOnce = 16
-	steps := r.plan.Steps
-	errs, metas := make([]error, len(steps)), make([]api.WriteMeta, len(steps))
-	var running sync.WaitGroup
-	for i := range steps {
-		metas[i] = r.s.WriteMeta()
-		running.Go(func() { errs[i] = do(ctx, &steps[i], metas[i]) })
-		if (i+1)%atOnce == 0 {
-			running.Wait()
+		if move.Failure != "" {
+			r.monitor.Log(true, cli.Printable("The restore of volume "+step.Volume+" failed: "+string(move.Failure)))
+			continue
 		}
+		r.step(step.Volume).Move = move
+		r.monitor.Log(true, cli.Printable("Restored volume "+step.Volume+" to "+move.ToName))
 	}
-	running.Wait()
-	for i, err := range errs {
-		if err != nil && cli.ServersAway(err, 0) {
-			_, errs[i] = cli.Retry(ctx, r.s, cli.ServersAway, func() (any, error) {
-				return nil, do(ctx, &steps[i], metas[i])
-			})
-		}
-	}
-	return errs
-}
-
-func (r *machineRecovery) startRestore(ctx context.Context, step *api.RecoveryStep, w api.WriteMeta) (err error) {
-	if step.Action == api.RecoverRestore && step.Move == nil {
-		request := api.VolumeRestoreRequest{To: step.To, LostNode: r.plan.NodeID, NotBefore: step.Until,
-			VolumeBackupSelector: api.VolumeBackupSelector{Instance: step.BackupOf,
-				Backup: cmp.Or(step.Backup, "latest")}}
-		step.Move, err = r.cluster.RestoreVolume(ctx, api.NamespaceOf(step.Job)+":"+step.Volume, request, w)
-	}
-	return err
-}
-
-func (r *machineRecovery) follow(ctx context.Context, move *api.VolumeMove) error {
-	waitErr := wait.ForVolumeMove(ctx, r.monitor, r.cluster, move)
-	if err := cmp.Or(waitErr, ctx.Err()); err != nil {
-		return err
-	}
-	if move.Failure != "" {
-		return fmt.Errorf("the restore failed: %s", move.Failure)
-	}
-	r.monitor.Log(true, cli.Printable("Restored volume "+move.Volume.Name+" to "+move.ToName))
 	return nil
 }
 
-func (r *machineRecovery) release(ctx context.Context, step *api.RecoveryStep, w api.WriteMeta) (err error) {
-	if step.Releases() {
-		_, err = r.cluster.ReleaseVolume(ctx, step.Volume, api.VolumeLocation{Node: r.plan.NodeID}, w)
-	}
-	return err
-}
-
-func (r *machineRecovery) releaseLocks(ctx context.Context) error {
-	if len(r.plan.Locked) == 0 {
-		return nil
-	}
-	_, err := cli.Write(ctx, r.s, func(ctx context.Context, w api.WriteMeta) (struct{}, error) {
-		return struct{}{}, r.cluster.ReleaseWriteLocks(ctx, r.plan.NodeID, w)
-	})
-	return err
-}
-
-// blockRemainingSteps blocks the steps that a new plan still has. Getting that plan also proves that the machine hasn't
-// come back.
-func (r *machineRecovery) blockRemainingSteps(ctx context.Context, failures []error) error {
-	next, err := r.fetchPlan(ctx, r.plan.NodeID)
-	if api.CodeOf(err) == api.CodeNotFound {
-		return nil
-	} else if err != nil {
-		for i, failure := range failures {
-			if failure != nil {
-				r.monitor.Log(true, cli.Printable("Volume "+r.plan.Steps[i].Volume+": "+failure.Error()))
-			}
+// noteOutcome blocks the steps that are left, and reports the releases that aren't.
+func (r *machineRecovery) noteOutcome(left *api.NodeRecovery) {
+	for _, step := range left.Steps {
+		if step.Action == api.RecoverBlocked {
+			*r.step(step.Volume) = step
 		}
-		return fmt.Errorf("%w. The volumes that were restored stay in use: see 'cube status'", err)
 	}
-	for _, step := range next.Steps {
-		if step.Action == api.RecoverDrop {
-			continue
+	for _, step := range r.plan.Steps {
+		if step.Releases() {
+			r.monitor.Log(true, cli.Printable("Released volume "+step.Volume))
 		}
-		step.Action = api.RecoverBlocked
-		step.Problem = cmp.Or(step.Problem, "its plan has changed")
-		i := slices.IndexFunc(r.plan.Steps, func(s api.RecoveryStep) bool { return s.Volume == step.Volume })
-		if i < 0 {
-			r.plan.Steps = append(r.plan.Steps, step)
-			continue
-		}
-		if failures[i] != nil {
-			step.Problem = failures[i].Error()
-		}
-		r.plan.Steps[i] = step
 	}
-	return nil
 }
 
 func (r *machineRecovery) remove(ctx context.Context) (err error) {

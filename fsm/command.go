@@ -118,6 +118,8 @@ var commandTypes = [...]commandType{
 
 	110: command[AdvanceRollback]("advance-rollback"),
 	111: command[RecordDatabase]("record-database"),
+	112: command[ChangeLeases]("change-leases"),
+	113: command[SetRecovery]("set-recovery"),
 }
 
 // commandType describes an implementation of Body.

@@ -208,7 +208,7 @@ func (c *comparison) releases() {
 		if c.before.mayHoldData(b) {
 			c.lose(api.LossReleased, b.NodeID, b.Volume)
 		}
-		if !c.before.controls(b.NodeID) {
+		if !c.before.controls(b.NodeID) && c.before.Lease(b.NodeID, b.Volume).State != LeaseExpired {
 			c.lose(api.LossSecondWriter, b.NodeID, b.Volume)
 		}
 		c.absentWriters(b.NodeID, b.Volume)
@@ -235,7 +235,7 @@ func (c *comparison) restores() {
 				l := c.lose(api.LossReplaced, node, name)
 				l.Since, l.Permanent, l.Data.Lost = m.Backup.Time, m.Backup.NoUndo, away
 			}
-			if away {
+			if away && c.before.Lease(node, name).State != LeaseExpired {
 				c.lose(api.LossSecondWriter, node, name)
 			}
 		}

@@ -120,6 +120,8 @@ func (t *tables) writtenByJob(name string) (sources []string) {
 
 func (s *state) beginHold() {
 	s.hold = hold{Active: true}
+	s.recoveries = nil
+	s.distrustLeases(func(string) bool { return true })
 	for _, b := range s.AllVolumeBindings() {
 		s.hold.Copies = append(s.hold.Copies, b.Copy)
 	}

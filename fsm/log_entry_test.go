@@ -192,6 +192,8 @@ func everyCommand() []*Command {
 		&ScheduleVolumeBackups{Volume: VolumeRef{Name: "data", ID: "1"}, Every: 1}, &RecordVolumeBackup{To: "/backups"},
 		&RecordVolumeLog{To: "/backups", Log: backupstate.Log{On: true}},
 		&AdvanceRollback{Copy: "1", Stage: RollbackConfirmed}, &RecordDatabase{Lineage: "1"},
+		&ChangeLeases{Node: "n1", Volumes: []string{"data"}, Step: LeaseFence},
+		&SetRecovery{NodeID: "n1", Steps: []api.AcceptedStep{{Volume: "data"}}},
 		&RecordSignOfLife{Term: 2}, &RestoreVolume{From: "n1", To: "n2"},
 		&RecordRehearsal{Lineages: map[string]string{"data": "1"}},
 		&AdvanceVolumeMove{ID: "1", Stage: api.MoveCopying, Copied: 1, Total: 2},

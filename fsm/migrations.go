@@ -23,5 +23,7 @@ var migrations = stored.Format{
 		stored.Added[BackedUpVolume]("Database"),
 		stored.AddedOptional[api.Update]("NoRevert"),
 		stored.AddedOptional[api.Token]("Unverified"),
+		stored.Added[api.Job]("Failover"),
+		stored.Added[api.VolumeRestore]("Failover"),
 	},
 }

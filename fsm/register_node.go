@@ -124,6 +124,7 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 	s.noteRejoin(&node, !known)
 	s.noteReport(node.ID, known && old.Restored)
 	s.noteRollbacks(&node, old)
+	s.noteLeaseSupport(&node)
 	s.noteOrphans(&node, b.Orphans)
 	s.stopVanished(old, b.Present)
 	s.recoverLost(old, b.Running)

@@ -52,6 +52,8 @@ var keptTimes = []string{
 	"fsm.tables.ancestry",
 	// Nodes keep these on their disks.
 	"api.CopyRecord.Chosen", "api.Copy.Chosen",
+	// These are compared with the times of backups and of restores, which stay too.
+	"api.FailoverLoss.Until", "fsm.Lease.Frozen", "fsm.Recovery.Since", "api.AcceptedStep.Until",
 	// The scheduler computes these again.
 	"api.Evaluation.WakeAt", "api.Retry.At",
 	// These come from the clock of a node or a certificate authority.

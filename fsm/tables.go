@@ -57,6 +57,8 @@ type tables struct {
 	refusedUploads []model.RefusedUpload
 	hostBindings   rowtree.Tree[api.HostBinding]
 	writeLocks     []api.WriteLock // copy-on-write
+	leases         []Lease         // copy-on-write; by node and volume
+	recoveries     []Recovery      // copy-on-write
 }
 
 // tableSchema says how a part of tables is created, isolated from snapshots, persisted and restored.
@@ -307,6 +309,16 @@ var schema = []tableSchema{
 		section: 37,
 		persist: (*tables).persistProblems,
 		restore: (*loader).restoreProblem,
+	},
+	{
+		section: 38,
+		persist: (*tables).persistLeases,
+		restore: (*loader).restoreLease,
+	},
+	{
+		section: 39,
+		persist: (*tables).persistRecoveries,
+		restore: (*loader).restoreRecovery,
 	},
 }
 

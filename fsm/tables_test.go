@@ -23,6 +23,7 @@ var sharedFields = []string{
 	"names", "nodes.order", "nodes.disconnected", "nodes.rebalance", "volumes.moves", "trust.root", "audit.Lines",
 	"certificates.account", "notifications.Cursors", "notifications.Pending", "ancestry", "refusedUploads",
 	"previews.Rows", "writeLocks", "hold.Copies", "hold.Running", "hold.Orphans", "settings", "problems",
+	"leases", "recoveries",
 }
 
 // localFields are not replicated, so a restore may change them.
@@ -188,6 +189,9 @@ func otherTablesStory(t failer) *cluster {
 	c.register(withPort("cache", 2))
 	c.ok(&ScaleJob{Name: "cache", Count: 1})
 
+	c.placeVault()
+	c.stepLease(LeaseRecord, c.lastIndex())
+
 	c.volumeNodes("n1", "n2")
 	c.register(withVolume("db", 1, "data", api.AccessSingleWriter))
 	c.run("db", 1, "n1")
@@ -206,5 +210,6 @@ func otherTablesStory(t failer) *cluster {
 	p.Jobs[0].Reservations = []api.Reservation{{Node: "n1", Resources: oneSize}}
 	c.ok(&CommitPlan{Plan: p})
 	c.ok(&LaunchJob{launch.Request{Name: "web", Console: &api.ConsoleRequest{Task: "web"}}})
+	c.ok(&SetRecovery{NodeID: "n1", Steps: []api.AcceptedStep{{Volume: "data"}}})
 	return c
 }

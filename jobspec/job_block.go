@@ -107,6 +107,11 @@ func (p *parser) readJobSettings(b *body, j *api.Job) {
 		r.boolean("prohibit_overlap", j.Periodic.ProhibitOverlap)
 		r.text("on_missed", &j.Periodic.OnMissed)
 	})
+	b.singleBlock("failover", func(r *body) {
+		j.Failover = &api.Failover{}
+		r.positiveDuration("after", &j.Failover.After, "use the default")
+		r.positiveDuration("max_loss", &j.Failover.MaxLoss, "use the default")
+	})
 	b.singleBlock("parameterized", func(r *body) {
 		j.Parameterized = &api.Parameterized{}
 		r.text("payload", &j.Parameterized.Payload)

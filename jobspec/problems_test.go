@@ -367,8 +367,8 @@ func TestSingleErrors(t *testing.T) {
 			`5:33: timeout must be a quoted duration, such as "10s" or "1m30s"`},
 		{inShop(`depends_on "db" { condition = "complete" }`),
 			`5:35: task "db" never completes: it needs the restart condition "never" or "on-failure", and no route or expose block`},
-		{inShop(`depends_on "db" { after = "5s" }`),
-			`5:23: unknown key "after"; depends_on accepts condition, required, restart, timeout`},
+		{inShop(`depends_on "db" { later = "5s" }`),
+			`5:23: unknown key "later"; depends_on accepts condition, required, restart, timeout`},
 		{strings.Replace(inShop(`depends_on "db" {}`), `{ image = "i" }`,
 			"{\n image = \"i\"\n depends_on \"web\" {}\n }", 1), `4:2: circular dependency: db -> web -> db`},
 		// Jobs and files

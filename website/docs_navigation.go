@@ -35,6 +35,7 @@ func navigation() []group {
 		{Title: "Guides: data", folder: "guides", entries: []entry{
 			{"volumes", "Volumes", "Keep data across updates and reboots."},
 			{"volume-backups", "Back up your data", "Back up volumes and databases, and restore them."},
+			{"failover", "Fail over", "Let Cube recover a job's volumes by itself when a machine dies."},
 		}},
 		{Title: "Guides: traffic", folder: "guides", entries: []entry{
 			{"routes", "Routes", "Publish a task under a host name, and choose who may visit it."},

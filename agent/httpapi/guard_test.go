@@ -37,7 +37,7 @@ func handlerOf(c api.Cluster, a Authority) http.Handler {
 		h.nodeRoutes(c), h.notifyRoutes(c), h.planRoutes(c), h.rebalanceRoutes(c),
 		h.routingRoutes(c), h.secretRoutes(c), h.serverRoutes(c), h.snapshotRoutes(c),
 		h.statusRoutes(c), h.taskFileRoutes(c), h.tokenRoutes(c), h.trustRoutes(c),
-		h.usageRoutes(c), h.volumeBackupRoutes(c), h.volumeRoutes(c),
+		h.usageRoutes(c), h.volumeBackupRoutes(c), h.volumeRoutes(c), h.recoveryRoutes(c),
 	), a)
 }
 

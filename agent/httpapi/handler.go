@@ -66,6 +66,7 @@ func (h *handler) routes(s *server.Server) []Route {
 		h.trustRoutes(s.Membership),
 		h.volumeRoutes(s.Volumes),
 		h.volumeBackupRoutes(s.VolumeBackups),
+		h.recoveryRoutes(s.Recovery),
 		h.chartRoutes(s.Charts),
 		h.pathRoutes(s.Charts),
 		h.logSearchRoutes(s.LogSearch),

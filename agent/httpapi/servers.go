@@ -60,6 +60,13 @@ func (h *handler) serverRoutes(service api.Servers) []Route {
 			return struct{}{}, service.Leave(ctx)
 		}),
 	}, {
+		Pattern: "POST /v1/operator/raft/recover", summary: "Go on with this server alone",
+		Capability: api.CapOperator, Scope: ScopeCluster, Action: "server.recover", forwarding: neverForward,
+		signature: service.ContinueAlone,
+		handler: write(func(ctx context.Context, _ *http.Request, m api.WriteMeta) (struct{}, error) {
+			return struct{}{}, service.ContinueAlone(ctx, m)
+		}),
+	}, {
 		Pattern: "POST /v1/operator/restart-lock", summary: "Acquire the restart lock for this server",
 		Capability: api.CapOperator, Scope: ScopeCluster, Action: "server.restart-lock", forwarding: neverForward,
 		signature: service.AcquireRestartLock,

@@ -71,13 +71,6 @@ func (h *handler) volumeBackupRoutes(service api.VolumeBackups) []Route {
 			return last, err
 		}),
 	}, {
-		Pattern: "GET /v1/nodes/{id}/recovery", summary: "Plan the recovery of a lost node's volumes",
-		Capability: api.CapNode, Scope: ScopeCluster, Action: "node.recover.plan",
-		signature: returns[*api.NodeRecovery],
-		handler: h.unindexedRead(func(r *http.Request) (any, error) {
-			return service.PlanNodeRecovery(r.Context(), httpio.Param(r, "id"))
-		}),
-	}, {
 		Pattern: "POST /v1/volumes/{name}/backups/data", summary: "Download files from a volume's backup",
 		Capability: api.CapExec, Scope: ScopeFiltered, Action: "volume.backup.get",
 		signature: download, body: requiredBody, media: mediaBinary,

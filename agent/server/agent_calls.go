@@ -86,6 +86,10 @@ func (c peerCalls) Clocks(ctx context.Context, in *struct{}) (*rpc.Clocks, error
 	return c.server.Clock.Clocks(ctx, in)
 }
 
+func (c peerCalls) LastGrant(ctx context.Context, in *rpc.GrantQuery) (*rpc.LastGrant, error) {
+	return c.server.Leases.LastGrant(ctx, in)
+}
+
 func (c peerCalls) Admit(ctx context.Context, in *model.Applicant) (*model.JoinAnswer, error) {
 	return c.server.Membership.Admit(ctx, in)
 }

@@ -68,6 +68,8 @@ func (s leader) Lead(l *replica.Leadership) error {
 	s.Snapshots.Lead(l)
 	s.Backups.Lead(l)
 	s.VolumeBackups.Lead(l)
+	s.Leases.Lead(l)
+	s.Recovery.Lead(l)
 	s.Nodes.Lead(l)
 	s.Rebalance.Lead(l)
 	s.Autoscale.Lead(l)

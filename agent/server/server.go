@@ -28,6 +28,7 @@ import (
 	"cube/agent/server/core/sessions"
 	"cube/agent/server/images"
 	"cube/agent/server/images/imagestore"
+	"cube/agent/server/machines/leases"
 	"cube/agent/server/machines/membership"
 	"cube/agent/server/machines/nodes"
 	"cube/agent/server/network/edgedns"
@@ -43,6 +44,7 @@ import (
 	"cube/agent/server/security/secrets"
 	"cube/agent/server/security/sso"
 	"cube/agent/server/storage/backup"
+	"cube/agent/server/storage/recovery"
 	"cube/agent/server/storage/snapshots"
 	"cube/agent/server/storage/volumebackup"
 	"cube/agent/server/storage/volumes"
@@ -84,11 +86,13 @@ type Server struct {
 	SSO           *sso.Service
 	Volumes       *volumes.Service
 	Secrets       *secrets.Service
+	Leases        *leases.Service
 	Membership    *membership.Service
 	Snapshots     *snapshots.Service
 	Notify        *notify.Service
 	Backups       *backup.Service
 	VolumeBackups *volumebackup.Service
+	Recovery      *recovery.Service
 	Nodes         *nodes.Service
 	Rebalance     *rebalance.Service
 	Autoscale     *autoscale.Service
@@ -155,11 +159,13 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 	s.SSO = sso.New(s.Replica, s.Keyring, s.Audit, s.Ingress, s.Access, c.Dial, c.Logger)
 	s.Access.CheckClaimsWith(s.SSO.CheckGrantee)
 	s.Volumes = volumes.New(s.Replica, s.Roster, s.Audit, s.Dispatcher, c.Dial)
+	s.Volumes.MissingImage = s.Images.MissingImage
 	s.Replica.InspectWith(s.Volumes)
 	s.Secrets = secrets.New(s.Replica, s.Keyring, s.Audit, s.Access)
+	s.Leases = leases.New(s.Replica, s.Peers, s.Dispatcher)
 	s.Membership = membership.New(s.Replica, s.Roster, c.Credentials, s.Peers, s.Keyring, s.Audit,
 		s.Dispatcher, s.Images, membership.Config{Listener: c.Listener, Stream: s.stream,
-			Gossip: c.Membership, Networks: c.Networks, Version: c.Version, Dev: c.Dev,
+			Gossip: c.Membership, Networks: c.Networks, Version: c.Version, Dev: c.Dev, ServeLeases: s.Leases.Serve,
 			Generations: generation.OpenTable(c.DataDir, c.Dev || c.Faults.NoSync)}, c.Logger)
 	s.Snapshots = snapshots.New(s.Replica, s.Peers, s.Keyring, s.Audit, c.DataDir, c.Logger)
 	s.Notify = notify.NewService(s.Replica, s.Keyring, s.Audit, c.Dial)
@@ -167,7 +173,9 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 	s.Backups.WrapStore = c.Faults.WrapStore
 	s.Images.FallBackTo(s.Backups.FindLayer)
 	s.VolumeBackups = volumebackup.New(s.Replica, s.Keyring, s.Audit, s.Dispatcher, s.Backups, c.DataDir, c.Logger)
+	s.VolumeBackups.Volumes = s.Volumes
 	s.VolumeBackups.Restic = c.Faults.Restic
+	s.Recovery = recovery.New(s.Replica, s.Dispatcher, s.Leases, s.Volumes, s.VolumeBackups)
 	s.Nodes = nodes.New(s.Replica, s.Roster, s.Dispatcher, s.Membership)
 	s.Autoscale = autoscale.New(s.Replica, s.Dispatcher, c.Logger)
 	s.Deployments = deployments.New(s.Replica, s.Ingress.ReadRequestSamples)
@@ -185,11 +193,14 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 		s.VolumeBackups, s.Images)
 	s.Status = status.New(s.Replica, s.Roster, s.Peers, s.Dispatcher, s.Scheduling,
 		s.Images, s.Ingress, s.Membership, status.Config{
-			Reporters:   []status.Reporter{s.Backups, s.Notify, s.Refusals, s.Images, s.Membership, s.EdgeDNS},
+			Reporters: []status.Reporter{s.Backups, s.Notify, s.Refusals, s.Images, s.Membership, s.EdgeDNS,
+				s.Recovery},
 			MeasureHost: c.MeasureHost, Stores: s.Backups.StoreFacts, Backups: s.Backups.BackupStatus,
+			Failover: s.Recovery.Forecast, ManagesVisitors: s.EdgeDNS.ManagesVisitors,
 			Announce: s.Notify.Announce, DataDir: c.DataDir, Dev: c.Dev})
 	s.Ingress.TakeProblemsFrom(s.Status.ProblemsByJob)
 	s.Jobs.TakeProblemsFrom(s.Status.ProblemsByJob, s.Status.OwnProblems)
+	s.Jobs.TakeFailoverNeedsFrom(s.Recovery.Missing)
 	s.Jobs.TakeServerLossFrom(s.Status.ServerLoss)
 }
 
@@ -224,6 +235,7 @@ func (s *Server) Run(ctx context.Context, handler session.Handler) error {
 		s.Status.RefreshNodeLoss,
 		s.Membership.WatchMembers,
 		s.Membership.WatchRemoval,
+		s.Membership.AwaitRebuild,
 		s.Membership.SaveGenerations,
 		func(ctx context.Context) error { return s.Membership.AcceptConnections(ctx, handler) },
 	} {

@@ -142,10 +142,13 @@ var rules = map[string]Rule{
 	api.KindBackupFailed:    {e, 0, 0, 0, []Cause{AbsentMachine}, 0},
 	api.KindBackupOverdue:   {e, 0, Short, 0, []Cause{AbsentMachine}, 0},
 	api.KindBackupBehind:    {e, 0, Short, 0, []Cause{AbsentMachine}, VolumeMove},
+	api.KindFailedOver:      {w, 0, 0, 0, nil, 0},
+	api.KindFailoverUnready: {w, 0, Long, 0, nil, 0}, // A first backup takes a while.
+	api.KindFailoverBlocked: {e, Brief, Short, 0, nil, 0},
 	api.KindBackupGap:       {w, 0, 0, 0, nil, 0},
 
 	api.KindImageDenied: warning, "edge-dns": warning, "edge-address": warning, "copied-machine": warning,
 	"node-trouble": warning, "no-tunnel": warning, "old-restic": warning, "userns-remap": warning, "webhook": warning,
-	"stored-data": warning,
-	"fsync":       measuring, "memory": measuring, "clock": measuring, "server-network": measuring,
+	"stored-data": warning, "removed-machine": warning,
+	"fsync": measuring, "memory": measuring, "clock": measuring, "server-network": measuring,
 }

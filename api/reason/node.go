@@ -13,6 +13,10 @@ const (
 	ForwardingOff      = Plain("forwarding-off")
 	BridgeIsUnfiltered = Plain("bridge-unfiltered")
 
+	WritersFrozen = Args1[string]("writers-frozen") // volumes
+	LeaseProcess  = Args1[error]("lease-process")
+	LeaseEnded    = Plain("lease-ended")
+
 	NoServiceNames  = Args1[Reason]("no-service-names")  // cause
 	Unprotected     = Args1[Reason]("unprotected")       // cause
 	NoInstanceStart = Args1[Reason]("no-instance-start") // cause

@@ -59,6 +59,13 @@ func (c *Client) Leave(ctx context.Context) error {
 	return err
 }
 
+// ContinueAlone makes the receiving server the only voter of a cluster that has lost all others. It needs the statement
+// that their machines are off; see [api.Consent]. The agent restarts, and the cluster is then on hold.
+func (c *Client) ContinueAlone(ctx context.Context, w api.WriteMeta) error {
+	_, err := post[struct{}](ctx, c, "/v1/operator/raft/recover", struct{}{}, w)
+	return err
+}
+
 // Health returns the state of the agent that receives the request. Leader is empty if the agent has no known leader.
 func (c *Client) Health(ctx context.Context) (*api.Health, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.base+"/v1/health", nil)

@@ -64,6 +64,7 @@ func mayContainSecrets(r *http.Request) bool {
 		"POST /v1/volumes/{name}/move", "POST /v1/volumes/{name}/move/cancel", "POST /v1/namespaces/{name}/quota",
 		"POST /v1/secrets/{name}/revert", "DELETE /v1/secrets/{name}", "POST /v1/rebalance/plan",
 		"POST /v1/rebalance", "POST /v1/rebalance/cancel", "POST /v1/operator/raft/peers/{id}/remove",
+		"POST /v1/operator/raft/recover", "POST /v1/nodes/{id}/recovery",
 		"POST /v1/operator/leave", "POST /v1/trust/invitations", "POST /v1/trust/invitations/{id}/revoke",
 		"POST /v1/trust/rotate", "POST /v1/access/grants", "POST /v1/access/grants/revoke", "POST /v1/access/tokens",
 		"POST /v1/access/tokens/{id}/revoke", "POST /v1/access/invitations", "POST /v1/certificates/{name}/delete",

@@ -66,6 +66,13 @@ func (c *Client) PlanNodeRecovery(ctx context.Context, node string) (*api.NodeRe
 	return v, err
 }
 
+// RecoverNode begins the accepted restores of a lost node's volumes, and returns what is still to do. Once they have
+// ended, the leader releases the other volumes and the node's locks, as does another call. The node is not removed.
+func (c *Client) RecoverNode(ctx context.Context, node string, r api.RecoveryRequest,
+	w api.WriteMeta) (*api.NodeRecovery, error) {
+	return post[*api.NodeRecovery](ctx, c, expand("/v1/nodes/{id}/recovery", node), r, w)
+}
+
 func (c *Client) lastUpdate(ctx context.Context, path string, request any,
 	progress func(api.VolumeBackupProgress), w api.WriteMeta) (BackupUpdate, error) {
 	body, _ := json.Marshal(request) // strings and numbers can always be encoded

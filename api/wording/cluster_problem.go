@@ -145,8 +145,19 @@ func ServerDownProblem(c *api.ClusterStatus, s *api.ServerStatus) api.Problem {
 		Hint:    "Check the machine and its Cube agent. " + LostMachineAdvice(s.Name) + "."})
 	if s.Voter && c.Spare == 0 {
 		p.Reason += " If another server fails, the cluster will stop accepting changes."
+		if c.Leases > 0 {
+			p.Reason += " " + FreezeRisk
+		}
 	}
 	return p
+}
+
+// RemovedMachineProblem describes a machine that was removed, and keeps trying to connect.
+func RemovedMachineProblem(name, address string) api.Problem {
+	return rated(api.Problem{Kind: "removed-machine", Object: api.ProblemNode, Name: name,
+		Summary: "A removed machine is running",
+		Reason:  "It connects from " + address + ", and is turned away. Its disk may have data that the cluster lacks.",
+		Hint:    "To let it rejoin with its volumes, run 'cube uninstall -force' on it, and then 'cube install' with all machines. Otherwise, switch it off."})
 }
 
 func hasFullDisk(s api.ServerStatus) bool { return s.LowDisk.Level == api.DiskFull }
@@ -171,6 +182,9 @@ func NoLeaderProblem(c *api.ClusterStatus) api.Problem {
 		p.Reason = fmt.Sprintf("Electing a leader requires %d of %s. Not responding: %s.", c.Voters/2+1,
 			count(c.Voters, "server"), strings.Join(missing, ", "))
 		p.Impact = "Everything on " + brief.List(missing, 5) + " may be down."
+		if c.Leases > 0 {
+			p.Impact += " The jobs with failover are frozen."
+		}
 		p.Hint += " Start the missing servers. If they are lost, see 'cube operator raft recover -h'."
 	} else if i := slices.IndexFunc(c.Servers, hasFullDisk); i >= 0 {
 		p.Reason = "A server needs room to lead, and on " + c.Servers[i].Name + ", " + LowDisk(c.Servers[i].LowDisk) + "."

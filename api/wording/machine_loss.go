@@ -18,7 +18,7 @@ func MachineLoss(m *api.MachineLoss, now time.Time) (lines []string) {
 	if m.Alone {
 		lines = []string{"Everything stops: it is the only machine."}
 	} else {
-		lines = stopLines(m)
+		lines = append(stopLines(m), failoverLines(m.Failover)...)
 	}
 	lines = append(lines, serverLossLines(m.Servers, "It is the only server")...)
 	switch m.Edge {
@@ -52,7 +52,7 @@ func stopLines(m *api.MachineLoss) (lines []string) {
 	switch {
 	case m.Edge == api.EdgeLossOnly:
 		lines = append(lines, "All sites stop until you make another node an edge with 'cube node edge', and point DNS at it.")
-	case len(m.Outages) == 0 && m.Recover == "":
+	case len(m.Outages)+len(m.Failover) == 0 && m.Recover == "":
 		lines = append(lines, "No task stops.")
 	case !slices.ContainsFunc(m.Outages, hasSite):
 		lines = append(lines, "No site is known to stop.")
@@ -156,6 +156,8 @@ func (g *outageGroup) sentence(recover string) string {
 		return stops + ", and " + tasks + " can't run elsewhere" + whyNoNode(g.Lacks) + "."
 	case api.LossCommand:
 		return stops + " until you run '" + recover + "'." + image
+	case api.LossFailover:
+		return stops + " until Cube has recovered " + tasks + " elsewhere."
 	case api.LossUnchecked:
 		return stops + restarts + ", if there is room." + image
 	}
@@ -209,6 +211,7 @@ func OtherLosses(others map[api.LossOutcome]int, room *api.NodeLossCheck) []stri
 	}
 	add(others[api.LossStuck], "would stop a task that can't run elsewhere")
 	add(others[api.LossCommand], "would need a command")
+	add(others[api.LossFailover], "would stop a task until Cube has recovered it")
 	add(others[api.LossRestarts]+others[api.LossUnchecked], "would stop a task until it restarts elsewhere")
 	add(others[api.LossHarmless], "would stop nothing")
 	return []string{"Of the machines that are not listed, " + strings.Join(parts, ", ") + ".",

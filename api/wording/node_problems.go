@@ -27,6 +27,7 @@ func troublesOf(n *api.Node) (found []nodeTrouble) {
 		{key: "client.trouble", summary: "Node can't save its state", hint: "Check the disk of its data directory."},
 		{key: "container.trouble", summary: "Containers are left over"},
 		{key: "edge.trouble", summary: "The edge needs attention"},
+		{key: "lease.trouble", summary: "Leases need attention"},
 		{key: "names.trouble", summary: "Service names don't work"},
 		{key: "driver.docker.trouble", summary: "Docker needs attention"},
 		{key: "device.trouble", summary: "A device is missing", text: "device not available: "},

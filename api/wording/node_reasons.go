@@ -16,6 +16,10 @@ var nodeTexts = map[reason.Kind]string{
 	reason.ForwardingOff:      "IP forwarding is off, which cuts this node's containers off from other machines. Run 'sysctl -w net.ipv4.ip_forward=1', and look in /etc/sysctl.d for what has turned it off",
 	reason.BridgeIsUnfiltered: "containers on this node can reach each other directly. To prevent that, run this on the node: modprobe br_netfilter",
 
+	reason.WritersFrozen: "what writes to {1} is frozen, because a majority of the servers doesn't renew its lease. Check the node's connections to port 5556 of all servers",
+	reason.LeaseProcess:  "the process that renews leases doesn't run: {1}",
+	reason.LeaseEnded:    "the lease of its volume ended while it was starting",
+
 	reason.NoServiceNames:  "containers on this node can't reach services by name: {1}",
 	reason.Unprotected:     "{1}. Until then, its instances' ports and the cloud's metadata service are unprotected",
 	reason.NoInstanceStart: "{1}. Until then, no instances start on this node",

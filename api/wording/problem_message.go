@@ -92,9 +92,13 @@ func ProblemEnded(p *api.Problem, end time.Time, returns int) string {
 	return text
 }
 
-// SitesRecovered is the message about sites that work again, although their problem goes on.
+// SitesRecovered is the message about sites that work again, or about an outcome, although the problem goes on.
 func SitesRecovered(sites []string, p *api.Problem) string {
-	return "Update: " + sitesBack(sites) + "\nStill open: " + p.Headline()
+	news := p.Outcome
+	if len(sites) > 0 {
+		news = strings.TrimSpace(sitesBack(sites) + "\n" + news)
+	}
+	return "Update: " + news + "\nStill open: " + p.Headline()
 }
 
 // CauseEnded is the message about the end of a problem whose sites go on failing for another reason.

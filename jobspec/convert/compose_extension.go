@@ -29,14 +29,21 @@ func (c *compose) readExtension() {
 	}
 	for _, name := range sortedKeys(settings) {
 		key := extensionKey + "." + name
-		if name != "spread" {
-			c.refuse(key, "only spread is for the whole project: %s", moveToService)
-			continue
-		}
-		var isBool bool
-		c.spreads, isBool = settings[name].(bool)
-		if !isBool {
-			c.refuse(key, "must be true or false")
+		switch name {
+		case "spread":
+			var isBool bool
+			c.spreads, isBool = settings[name].(bool)
+			if !isBool {
+				c.refuse(key, "must be true or false")
+			}
+		case "failover":
+			limits, isMap := settings[name].(map[string]any)
+			if !isMap {
+				c.refuse(key, "must be a map, as in {failover: {}} or {failover: {after: 5m}}")
+			}
+			c.copySettings(c.job.block("failover", "", 0).named(key), limits)
+		default:
+			c.refuse(key, "only spread and failover are for the whole project: %s", moveToService)
 		}
 	}
 }
@@ -86,6 +93,8 @@ func (s *service) writeExtension() {
 			s.multiWriter = s.readPaths(settings[name], key)
 		case "spread":
 			s.refuse(key, "it is for the whole project: put x-cube: {spread: true} at the top of the file")
+		case "failover":
+			s.refuse(key, "it is for the whole project: put x-cube: {failover: {}} at the top of the file")
 		default:
 			s.refuse(key, "unknown key: use %s", serviceKeys)
 		}

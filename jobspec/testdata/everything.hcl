@@ -3,6 +3,10 @@ task "web" {
   datacenters = ["paris", "lyon"]
   type        = "batch"
   priority    = 70
+  failover {
+    after    = "5m"
+    max_loss = "10m"
+  }
   scheduler   = "spread"
 
   count    = 0

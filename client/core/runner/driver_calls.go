@@ -2,6 +2,7 @@ package runner
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -81,11 +82,18 @@ func (r *Loop) call(a, m *instance.Allocation, p *instance.Policy, now time.Time
 		r.WakeAt(a, wake)
 		return false
 	}
+	mustKill := r.mustKill(a)
+	if mustKill && do == instance.OpStart && a.StopReason() != "" { // It would wait for its poststop hook forever.
+		r.failCall(m, do, errors.New("the lease of its volume has ended"))
+		return true
+	}
 	if pause := r.PauseOf(a); pause != nil {
 		if do == instance.OpStop {
 			pause.Interrupt()
 		}
-		return false
+		if !mustKill || do == instance.OpStart {
+			return false
+		}
 	}
 	if do == instance.OpStart {
 		if r.awaitsOrphan(a) || r.awaitsPredecessor(a) {
@@ -99,7 +107,7 @@ func (r *Loop) call(a, m *instance.Allocation, p *instance.Policy, now time.Time
 	}
 	d := r.drivers[a.Driver()]
 	if d == nil {
-		r.failWithoutDriver(m, do)
+		r.failCall(m, do, fmt.Errorf("driver %q is not enabled on this node", a.Driver()))
 		return true
 	}
 	if !enter(d.gate(do), a, m) {
@@ -117,9 +125,8 @@ func (r *Loop) call(a, m *instance.Allocation, p *instance.Policy, now time.Time
 	return true
 }
 
-// failWithoutDriver fails a call for an allocation whose driver is not enabled.
-func (r *Loop) failWithoutDriver(a *instance.Allocation, do instance.Op) {
-	err := fmt.Errorf("driver %q is not enabled on this node", a.Driver())
+// failCall fails a call that can't be made.
+func (r *Loop) failCall(a *instance.Allocation, do instance.Op, err error) {
 	ref := a.Ref()
 	switch do {
 	case instance.OpStart:

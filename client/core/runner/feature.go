@@ -42,6 +42,9 @@ type Feature struct {
 
 	// Pause returns what keeps an allocation still, or nil. Call MarkDirty when the pause ends.
 	Pause func(*Loop, *instance.Allocation) Pause
+	// MustKill reports whether an allocation's programs may not run again, not even to shut down. Its containers are
+	// then killed instead of stopped, also during a pause, and its hooks don't run.
+	MustKill func(*Loop, *instance.Allocation) bool
 	// Resumed returns when the allocation's latest pause has ended, or the zero time.
 	Resumed func(*Loop, api.ID) time.Time
 
@@ -72,6 +75,11 @@ func (r *Loop) PauseOf(a *instance.Allocation) Pause {
 		}
 	}
 	return nil
+}
+
+func (r *Loop) mustKill(a *instance.Allocation) bool {
+	a = r.allocs[a.ID()] // It may be a hook.
+	return slices.ContainsFunc(r.features, func(f *Feature) bool { return f.MustKill != nil && f.MustKill(r, a) })
 }
 
 // PausedSince reports whether the allocation has been paused at any time after t.

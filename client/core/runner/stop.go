@@ -91,6 +91,9 @@ const previewGrace = time.Second
 
 // killSettings returns the task's kill signal and kill timeout. An empty signal selects the driver's default.
 func (r *Loop) killSettings(a *instance.Allocation) (signal string, timeout time.Duration) {
+	if r.mustKill(a) {
+		return "SIGKILL", api.DefaultKillTimeout
+	}
 	t := r.Task(a)
 	if t == nil {
 		return "", api.DefaultKillTimeout

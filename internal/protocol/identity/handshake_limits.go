@@ -32,7 +32,8 @@ type Acceptor struct {
 // NewAcceptor returns an Acceptor that presents the given credentials.
 func NewAcceptor(c *Credentials) *Acceptor {
 	a := &Acceptor{configs: map[string]*tls.Config{}, cpus: map[string]*handshakeQueue{}}
-	for _, protocol := range []string{ProtocolClient, ProtocolServer, ProtocolJoin, ProtocolHTTP, ProtocolGeneration} {
+	for _, protocol := range []string{ProtocolClient, ProtocolServer, ProtocolJoin, ProtocolHTTP, ProtocolGeneration,
+		ProtocolLease} {
 		a.configs[protocol] = c.ServerTLS(protocol)
 		a.cpus[protocol] = &handshakeQueue{free: max(1, runtime.GOMAXPROCS(0)/2)}
 	}

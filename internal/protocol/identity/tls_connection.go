@@ -16,6 +16,7 @@ const (
 	ProtocolHTTP   = "http/1.1"      // the HTTP API, for users with tokens
 	// ProtocolGeneration carries a single generation.Query, from a member that may be a copy.
 	ProtocolGeneration = "cube-generation/1"
+	ProtocolLease      = "cube-lease/1" // a node's renewals; see package lease
 )
 
 // handshakeTimeout is long enough for a slow network and a busy machine.

@@ -179,6 +179,10 @@ func (m machines) Deliver(_ context.Context, b *ReportBatch) (*ReportBatchAnswer
 
 func (m machines) Clocks(context.Context, *struct{}) (*Clocks, error) { return &Clocks{}, m.failing }
 
+func (m machines) LastGrant(context.Context, *GrantQuery) (*LastGrant, error) {
+	return &LastGrant{}, m.failing
+}
+
 func (m machines) ServerFacts(context.Context, *model.ServerFactsRequest) (*model.MachineFacts, error) {
 	return &model.MachineFacts{}, m.failing
 }

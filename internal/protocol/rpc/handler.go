@@ -33,6 +33,7 @@ func NewHandler(d Dispatcher, p Peer, sender senderFunc) CallFunc {
 	serveToServers(methods, methodDeliverRefusals, sender, p.DeliverRefusals)
 	serveToServers(methods, methodDeliverRoutes, sender, p.DeliverRoutes)
 	serveToServers(methods, methodClocks, sender, p.Clocks)
+	serveToServers(methods, methodLastGrant, sender, p.LastGrant)
 	return func(ctx context.Context, method string, body []byte) ([]byte, error) {
 		f, ok := methods[method]
 		if !ok {

@@ -29,6 +29,8 @@ type Peer interface {
 	ServerFacts(ctx context.Context, in *model.ServerFactsRequest) (*model.MachineFacts, error)
 	// Clocks reads the server's clocks. Any server can handle this call.
 	Clocks(ctx context.Context, _ *struct{}) (*Clocks, error)
+	// LastGrant says when the server last granted one of some leases. Any server can handle this call.
+	LastGrant(ctx context.Context, q *GrantQuery) (*LastGrant, error)
 	// Admit forwards a new machine's request to join.
 	Admit(ctx context.Context, a *model.Applicant) (*model.JoinAnswer, error)
 }

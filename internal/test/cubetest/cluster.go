@@ -254,7 +254,7 @@ func (a *Agent) run(ctx context.Context, cfg config.Config, running *agent.Agent
 	open func() (*agent.Agent, error)) (err error) {
 	for {
 		if running != nil {
-			if err := running.Run(ctx); !errors.Is(err, agent.ErrCopy) {
+			if err := running.Run(ctx); !errors.Is(err, agent.ErrCopy) && !errors.Is(err, agent.ErrRebuild) {
 				return err
 			}
 		}

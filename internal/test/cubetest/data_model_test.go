@@ -19,6 +19,8 @@ type dataModel struct {
 	released  []place
 	excuses   map[string]int // how often each was needed
 	writes    int
+	failsOver bool // the jobs have failover, so each loss goes to failovers, where it is compared with its message
+	failovers []failedOver
 	story     []string
 	violation string // the first one
 }
@@ -155,6 +157,10 @@ func (m *dataModel) lose(t *dataset, at place, found []string) {
 	})
 	if excuse == "" && t.reported && (inOtherCopy || inEarlierCopy) {
 		excuse = "older rows after a reported wipe" // The copy is from before this directory was in the volume.
+	}
+	if m.failsOver && at.machine != t.machine && len(found) > 0 && continues(t.rows, found) {
+		excuse = "failover"
+		m.failovers = append(m.failovers, failedOver{at, time.Now(), t.written.Sub(timeOf(t.rows[len(found)]))})
 	}
 	what := "lost without consent"
 	if t.givenUp() {

@@ -50,6 +50,8 @@ type program struct {
 	id       string // of its instance
 	job      string
 	paused   bool
+	frozen   bool // by a lease
+	replaced bool // another has started on a copy of its data while it was frozen
 	postgres bool
 	// left is set if its app has gone on with other data, as when the operator changes the source while the machine is
 	// cut off. That step is judged like any other loss.
@@ -60,7 +62,7 @@ func (ps *programs) run(ctx context.Context) {
 	for signal.Pause(ctx, writeInterval) {
 		ps.mu.Lock()
 		for _, p := range ps.alive() {
-			if !p.paused {
+			if !p.paused && !p.frozen {
 				ps.write(p)
 			}
 		}
@@ -98,6 +100,9 @@ func (p *program) add(row string) error {
 }
 
 func (ps *programs) write(p *program) {
+	if p.replaced {
+		ps.dataModel.fail("two copies take writes: %s has run again after it was replaced", p.place)
+	}
 	row := ps.dataModel.newRow(p.place)
 	if !p.left {
 		ps.dataModel.serve(p.dataset, p.place, p.rows(), row)
@@ -132,6 +137,8 @@ func (ps *programs) start(p *program, dir string) (err error) {
 		switch {
 		case other.dataset == p.dataset && other.handle == p.handle && other.place == p.place:
 			return p.dir.Close() // The agent has repeated its call.
+		case p.collides(other) && other.frozen:
+			other.replaced = true
 		case p.collides(other):
 			ps.dataModel.checkSecondWriter(p.dataset, other.place, p.place)
 			other.left = other.left || (other.dataset == p.dataset && other.place != p.place)

@@ -20,9 +20,12 @@ func irrelevantRoutes() map[string]string {
 			/trust/rotate`,
 		"it only affects traffic": `/jobs/{name}/maintenance /certificates/{name} /certificates/{name}/delete
 			/certificates/{name}/renew /nodes/{id}/edge /routes/adopt`,
-		"it only affects the images in the store":       `/images /images/uploads /images/uploads/{digest} /images/delete`,
-		"it only affects which servers vote":            `/operator/leave /operator/restart-lock`,
-		"it has the same effects as /operator/snapshot": `/operator/backups/{name}/restore`,
+		"it only affects the images in the store":                         `/images /images/uploads /images/uploads/{digest} /images/delete`,
+		"it only affects which servers vote":                              `/operator/leave /operator/restart-lock`,
+		"it has the same effects as /operator/snapshot":                   `/operator/backups/{name}/restore`,
+		"it releases locks with the same command as /nodes/{id}/recovery": `/nodes/{id}/unlock`,
+		// TestOneCommandAfterTwoLostMachines checks this.
+		"it only begins a hold, as /operator/snapshot does": `/operator/raft/recover`,
 		// TestSetSeveralSecrets in package command checks this.
 		"it has the same effects as /secrets/{name}": `/secrets`,
 		// TestRemovingAServerGuardsItsData in package command checks this.
@@ -50,7 +53,7 @@ func TestOperatorUsesEveryWriteRoute(t *testing.T) {
 		o.rebuildServers()
 		requests += o.requests.String()
 	})
-	withOperator(t, 5, func(o *operator) { // Only a shared directory has locks.
+	withOperator(t, 5, func(o *operator) {
 		o.consents = true
 		m := o.machineOf("db")
 		o.lose(m)

@@ -43,6 +43,9 @@ func forecastFor(t *testing.T, caller api.StatusReader, name string) api.Machine
 func TestForecastOfALoss(t *testing.T) {
 	tier.Slow(t)
 	const noBackup = " loses everything: there is no good backup."
+	byHand := func(job string) string {
+		return "It takes a person, because job " + job + " has no failover {} block. data_" + job + noBackup
+	}
 	onB1, everywhere := preferring("b1"), "count = 3"
 	otherRoute := strings.Replace(shopRoute, "shop.test", "other.test", 1)
 	tests := []struct{ name, file, want string }{
@@ -55,29 +58,29 @@ func TestForecastOfALoss(t *testing.T) {
 		{"a database that the site depends on",
 			jobOfTasks(fakeTask("web", shopRoute, everywhere, `depends_on "db" {}`),
 				fakeTask("db", sqlPort, databaseVolume, onB1)),
-			"shop.test stops until you run 'cube node recover b1'. data_shop" + noBackup},
+			"shop.test stops until you run 'cube node recover b1'. " + byHand("shop")},
 		{"a worker that depends on its database",
 			jobOfTasks(fakeTask("worker", onB1, `depends_on "db" {}`), fakeTask("db", databaseVolume, onB1)),
 			"No site is known to stop. shop/db stops until you run 'cube node recover b1'. " +
-				"shop/worker stops until it restarts elsewhere. data_shop" + noBackup},
+				"shop/worker stops until it restarts elsewhere. " + byHand("shop")},
 		{"a cache that the site seems to call",
 			jobOfTasks(fakeTask("web", shopRoute, everywhere), fakeTask("cache", sqlPort, onB1)),
 			"shop.test may stop until shop/cache restarts elsewhere."},
 		{"a database in a job of its own",
 			fakeTask("web", shopRoute, onB1) + fakeTask("db", sqlPort, databaseVolume, onB1),
 			"shop.test may stop until you run 'cube node recover b1'. " +
-				"shop.test stops until web restarts elsewhere. data_db" + noBackup},
+				"shop.test stops until web restarts elsewhere. " + byHand("db")},
 		{"a database beside another site",
 			fakeTask("web", shopRoute, everywhere, `env = { DATABASE_URL = "postgres://db.shop/orders" }`) +
 				jobOfTasks(fakeTask("db", sqlPort, databaseVolume, onB1), fakeTask("admin", otherRoute, everywhere)),
-			"other.test, shop.test may stop until you run 'cube node recover b1'. data_shop" + noBackup},
+			"other.test, shop.test may stop until you run 'cube node recover b1'. " + byHand("shop")},
 		{"a site that another one calls",
 			fakeTask("web", shopRoute, everywhere, `env = { API = "http://api" }`) + fakeTask("api", otherRoute, onB1),
 			"other.test stops until api restarts elsewhere. shop.test may stop until api restarts elsewhere."},
 		{"a database that is closed to the site",
 			fakeTask("web", shopRoute, everywhere) +
 				fakeTask("db", "port \"sql\" {\nat = 5432\nallow = []\n}", databaseVolume, onB1),
-			"No site is known to stop. db stops until you run 'cube node recover b1'. data_db" + noBackup},
+			"No site is known to stop. db stops until you run 'cube node recover b1'. " + byHand("db")},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -369,13 +370,19 @@ func TestRecoveryNeitherSplitsNorRevivesData(t *testing.T) {
 	withBackups(t, 1, func(o *operator, _ *app) {
 		m := o.machineOf("db")
 		o.runOn(m, "default", "job \"site\" {\ntogether = true\n"+writingTask("a", backedUp, "")+
-			writingTask("undone", "backup {}", "")+"}")
+			writingTask("undone", "backup { keep = 1 }", "")+"}")
 		var list api.VolumeBackupList
 		m.check(json.Unmarshal([]byte(o.expect(0, "volume backup list -json undone").out), &list))
 		o.expect(0, "volume backup now undone")
 		o.expect(0, "volume restore undone "+list.Backups[0].ID)
 		o.expect(0, "volume backup rehearse undone -- echo", "is not recorded")
 		o.lose(m)
+		var plan api.NodeRecovery
+		m.check(json.Unmarshal([]byte(o.expect(0, "node recover -plan -json "+m.Name).out), &plan))
+		if !slices.ContainsFunc(plan.Steps, func(s api.RecoveryStep) bool { return s.Backup == list.Backups[0].ID }) {
+			o.t.Errorf("the plan doesn't go back to the restored backup %s: %+v", list.Backups[0].ID, plan.Steps)
+		}
+		o.expect(0, "volume backup expire undone_site "+list.Backups[0].ID)
 		o.expect(2, "node recover "+m.Name, "must stay with volume undone_site", "a restore has replaced",
 			"Restored volume db-data_db", "stays in the cluster")
 		o.expect(0, "volume release -node "+m.Name+" undone_site")

@@ -49,6 +49,14 @@ func TestBadHour(t *testing.T) {
 	})
 }
 
+// TestBadNight searches for faults after which two copies of a volume with failover take writes, more is lost than the
+// chat has heard, or a person is needed. It also checks that a single agent causes neither a freeze nor a failover.
+func TestBadNight(t *testing.T) {
+	tier.Search(t, 100, func(t *testing.T, seed uint64) {
+		withNight(t, seed, func(n *night) { n.play(4) })
+	})
+}
+
 // countingExcuses returns operator.history. When the test ends, it logs the excuses that all histories have needed.
 func countingExcuses(t *testing.T) func(*operator) {
 	totals := map[string]int{}

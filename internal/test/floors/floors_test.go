@@ -124,7 +124,8 @@ func TestDependencies(t *testing.T) {
 		{"golang.zx2c4.com/", "client/network/tunnel", "only package tunnel knows WireGuard"},
 		{"github.com/jackc/", "agent/server/storage/walarchive", "only package walarchive talks to PostgreSQL"},
 		{"github.com/minio/", "agent/server/storage/backup", "backup.Store hides where backups are kept"},
-		{"github.com/prometheus/", "agent/metrics", "other packages return plain numbers, and this one names them"},
+		{"github.com/prometheus/client_", "agent/metrics", "others return plain numbers, and this one names them"},
+		{"github.com/prometheus/common", "agent/metrics", "others return plain numbers, and this one names them"},
 	} {
 		for _, s := range tree(t) {
 			dir, below := strings.CutSuffix(d.packages, "/...")

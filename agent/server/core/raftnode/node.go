@@ -39,23 +39,24 @@ type Node struct {
 	// HadState is true if the data directory contained Raft state when it was opened.
 	HadState bool
 
-	machine   *fsm.Machine
-	adapter   *adapter
-	store     *store
-	transport *guardedTransport
-	disk      *diskSpace
-	stream    *Stream
-	logs      raft.LogStore
-	stable    raft.StableStore
-	config    *raft.Config
-	lead      chan bool
-	closed    chan struct{}   // closed once Raft has stopped
-	failed    context.Context // canceled with the first fatal error
-	setFailed context.CancelCauseFunc
-	logger    hclog.Logger
-	recovered atomic.Bool
-	reloading sync.Mutex // held while Raft's configuration is changed
-	stalls    stalls
+	machine     *fsm.Machine
+	adapter     *adapter
+	store       *store
+	transport   *guardedTransport
+	disk        *diskSpace
+	stream      *Stream
+	logs        raft.LogStore
+	lastAtStart uint64 // the index of the log's last entry
+	stable      raft.StableStore
+	config      *raft.Config
+	lead        chan bool
+	closed      chan struct{}   // closed once Raft has stopped
+	failed      context.Context // canceled with the first fatal error
+	setFailed   context.CancelCauseFunc
+	logger      hclog.Logger
+	recovered   atomic.Bool
+	reloading   sync.Mutex // held while Raft's configuration is changed
+	stalls      stalls
 }
 
 // Open opens the data directory and starts Raft. The caller must call Run and then Close.
@@ -93,6 +94,7 @@ func Open(c Config) (*Node, error) {
 		return nil, errors.Join(fmt.Errorf("failed to start Raft in %s: %w", c.Dir, err), n.transport.Close(),
 			n.store.close())
 	}
+	n.lastAtStart = n.LastIndex()
 	n.transport.setTerm(n.Raft.CurrentTerm)
 	n.transport.preVotes.candidate.Store(new(func() bool { return n.State() == raft.Candidate }))
 	servers := n.Servers

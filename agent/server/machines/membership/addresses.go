@@ -3,6 +3,7 @@ package membership
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -88,10 +89,14 @@ func (s *Service) joinAddress() string {
 	return address.WithHost(self.GossipAddr, s.replica.Addresses().Public())
 }
 
-// AddProblems implements status.Reporter. It reports the machines that were accepted, but can't take part, and the
-// copies of members.
+// AddProblems implements status.Reporter. It reports the machines that were accepted, but can't take part, the
+// copies of members, and removed ones that still run.
 func (s *Service) AddProblems(_ context.Context, list []api.Problem) []api.Problem {
 	list = append(list, s.copyProblems()...)
+	returned := s.returned.list(time.Now())
+	for _, name := range slices.Sorted(maps.Keys(returned)) {
+		list = append(list, wording.RemovedMachineProblem(name, returned[name].address.String()))
+	}
 	snapshot, now := s.replica.Snapshot(), s.replica.Time()
 	_, _, hasLeader := s.replica.LeaderInfo()
 	for key := range snapshot.MemberKeys() {

@@ -116,28 +116,36 @@ func (s *Service) stepDown() error {
 }
 
 // WatchRemoval closes Left if this server is removed while it runs. It returns then, or when ctx is done. Raft doesn't
-// always deliver a removal, so a server that has lost its leader asks the others.
+// always deliver a removal, so a server without a leader asks the others. One that is started after its removal must
+// not exit over and over. It only turns users away, so that they ask another server.
 func (s *Service) WatchRemoval(ctx context.Context) error {
-	hadLeader := false // A server that is started after its removal must not exit over and over.
+	hadLeader, pause := false, time.Second
 	for {
 		changed := s.replica.LeaderChanged()
 		_, _, known := s.replica.LeaderInfo()
-		hadLeader = hadLeader || known
-		if known || !hadLeader {
+		if known {
+			// This pause outlasts an election, and lets the response to the removal pass through this server.
+			hadLeader, pause = true, leaveTimeout
 			if !signal.Wait(ctx, changed, time.Time{}) {
 				return nil
 			}
 			continue
 		}
-		// The pause outlasts an election, and lets the response to the removal pass through this server.
-		if !signal.Pause(ctx, leaveTimeout) {
+		if !signal.Pause(ctx, pause) {
 			return nil
 		}
+		pause = leaveTimeout
 		_, _, known = s.replica.LeaderInfo()
-		if !known && s.revokedByPeers(ctx) {
+		if known || !s.revokedByPeers(ctx) {
+			continue
+		}
+		if hadLeader {
 			s.logger.Info("this server was removed from the cluster, shutting down")
 			s.leaveOnce.Do(func() { close(s.leaving) })
 			return nil
+		}
+		if !s.removed.Swap(true) {
+			s.logger.Error("refusing all users", "error", revokedError(api.RoleServer))
 		}
 	}
 }

@@ -67,6 +67,16 @@ func (s *Service) serve(ctx context.Context, raw net.Conn, handler session.Handl
 		s.serveJoin(untilClosed, conn)
 	case conn.Protocol == identity.ProtocolGeneration:
 		generation.Serve(ctx, conn, func(q generation.Query) generation.Answer { return s.answerQuery(conn.Peer, q) })
+	case conn.Protocol == identity.ProtocolLease:
+		// The certificate may have expired, because only a running agent renews it.
+		if m, _ := s.memberWithKey(api.RoleClient, conn.Peer.ID, conn.Peer.PublicKey); m == nil {
+			conn.Close()
+			return
+		}
+		budget.Of(conn).Exempt()
+		s.cfg.ServeLeases(ctx, conn)
+	case conn.Protocol == identity.ProtocolHTTP && s.removed.Load():
+		conn.Close()
 	case conn.Protocol == identity.ProtocolHTTP:
 		s.apiConns.deliver(ctx, conn)
 	default:
@@ -87,6 +97,9 @@ func (s *Service) serveMember(ctx context.Context, conn *identity.Conn, handler 
 		}
 		if err != nil {
 			s.noteRefusal("connect", conn.RemoteAddr(), err)
+		}
+		if m := s.replica.Snapshot().MemberKey(conn.Peer.ID); m != nil && api.CodeOf(err) == api.CodeNodeRemoved {
+			s.returned.add(m.Name, waitingCopy{address: address.Of(conn.RemoteAddr().String()), seen: time.Now()})
 		}
 		return err
 	})

@@ -3,8 +3,10 @@
 package membership
 
 import (
+	"context"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -18,6 +20,7 @@ import (
 	"cube/agent/server/core/replica"
 	"cube/agent/server/images"
 	"cube/api"
+	"cube/internal/lib/signal"
 	"cube/internal/model"
 	"cube/internal/protocol/generation"
 	"cube/internal/protocol/identity"
@@ -31,6 +34,7 @@ type Config struct {
 	Networks func() model.MachineNetworks // of this machine
 	// Generations is what this server knows about where the members run. The service keeps it up to date.
 	Generations *generation.Table
+	ServeLeases func(context.Context, *identity.Conn) // gets the connections of known nodes
 	Version     string
 	Dev         bool // rejects other servers
 }
@@ -53,6 +57,9 @@ type Service struct {
 	signer         certificateSigner
 	memberConns    memberConns
 	copies         waitingCopies
+	returned       waitingCopies     // the removed members that have tried to connect
+	rebuilding     signal.Broadcast  // see ContinueAlone
+	removed        atomic.Bool       // see WatchRemoval
 	joinFailures   identity.Attempts // by address
 	renewals       identity.Attempts // by member ID; see auditRenewal
 	forwardedJoins chan struct{}     // a semaphore

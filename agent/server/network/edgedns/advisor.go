@@ -27,13 +27,14 @@ const (
 )
 
 // advisor finds the records of the routes' hosts that point to an edge that is out of service. While there is no such
-// edge, it looks nothing up.
+// edge, it only looks them up if Cube manages a name, to see whether the hosts really follow that.
 type advisor struct {
 	loop.State
 	managed  []string // names that have a publisher
 	probe    func(context.Context, netip.AddrPort) error
 	lookup   func(ctx context.Context, host string) ([]dnszone.Record, error)
 	problems latest[[]api.Problem]
+	byHand   latest[map[netip.Addr]bool] // the addresses in records that Cube doesn't manage; nil if unknown
 
 	records map[string][]dnszone.Record // each host's last answer
 }
@@ -58,18 +59,24 @@ func (c *Config) lookup(ctx context.Context, host string) ([]dnszone.Record, err
 
 func (a *advisor) run(ctx context.Context) error {
 	var last map[netip.Addr]suspect
+	var lastHosts []string
 	var due time.Time
 	return loop.Run(ctx, a.Now, func(now time.Time) (loop.Wakeup, error) {
-		changes := [4]<-chan struct{}{a.Watch(fsm.TableNodes), a.Watch(fsm.TableTrust)}
+		changes := [4]<-chan struct{}{a.Watch(fsm.TableNodes), a.Watch(fsm.TableTrust), a.Watch(fsm.TableRoutes)}
 		snapshot := a.Machine.Snapshot()
 		suspects := suspectsOf(snapshot)
+		var hosts []string
+		if len(suspects)+len(a.managed) > 0 {
+			hosts = hostsOf(snapshot)
+		}
 		switch {
-		case len(suspects) == 0:
+		case len(suspects)+len(a.managed) == 0:
 			a.problems.set(nil)
 			a.records = nil
 			due = time.Time{}
-		case !maps.Equal(suspects, last) || !now.Before(due):
-			answered := a.lookUp(ctx, hostsOf(snapshot))
+		case !maps.Equal(suspects, last) || !slices.Equal(hosts, lastHosts) || !now.Before(due):
+			answered := a.lookUp(ctx, hosts)
+			a.byHand.set(a.unmanagedAddresses(answered))
 			stale := a.staleRecords(suspects)
 			a.problems.set(a.advise(ctx, stale, suspects))
 			due = a.Now().Add(adviceInterval)
@@ -77,7 +84,7 @@ func (a *advisor) run(ctx context.Context) error {
 				due = a.Now().Add(quietInterval)
 			}
 		}
-		last = suspects
+		last, lastHosts = suspects, hosts
 		return loop.Wakeup{Changes: changes, At: due, Pause: time.Second}, nil
 	})
 }
@@ -121,7 +128,7 @@ func hostsOf(snapshot *fsm.Snapshot) []string {
 	}
 	delete(hosts, "")
 	delete(hosts, api.PublicIPHost)
-	return slices.Collect(maps.Keys(hosts))
+	return slices.Sorted(maps.Keys(hosts))
 }
 
 // lookUp renews a.records, and reports whether all lookups have succeeded.
@@ -144,6 +151,21 @@ func (a *advisor) lookUp(ctx context.Context, hosts []string) bool {
 		a.records[host] = answers[i]
 	}
 	return err == nil
+}
+
+func (a *advisor) unmanagedAddresses(answered bool) map[netip.Addr]bool {
+	if !answered {
+		return nil
+	}
+	found := map[netip.Addr]bool{}
+	for _, records := range a.records {
+		for _, r := range records {
+			if r.Address().IsValid() && !slices.Contains(a.managed, r.Name) {
+				found[r.Address()] = true
+			}
+		}
+	}
+	return found
 }
 
 // staleRecords returns each record once, even if many hosts lead to it.

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -176,6 +177,16 @@ func (s *Service) AddProblems(ctx context.Context, list []api.Problem) []api.Pro
 		list = append(list, all.publishers[name].problems.get()...)
 	}
 	return list
+}
+
+// ManagesVisitors implements status.Config.ManagesVisitors. Only the leader knows.
+func (s *Service) ManagesVisitors(n *api.Node) bool {
+	l := s.replica.Leadership()
+	if l == nil {
+		return false
+	}
+	byHand := s.loops.Get(l).Current().advisor.byHand.get()
+	return byHand != nil && !slices.ContainsFunc(n.PublicAddresses(), func(a netip.Addr) bool { return byHand[a] })
 }
 
 // latest holds a loop's last result for other goroutines, which must not modify it.

@@ -173,6 +173,9 @@ func (a *announcer) send(change *fsm.RecordProblems, all []news, now time.Time) 
 	var records []model.ProblemRecord
 	inStorm := false
 	for _, n := range all {
+		if n.problem.Outcome != "" { // It is part of the reason.
+			n.record.Told = setOf(n.record.Told, []string{outcomeFact(&n.problem)})
+		}
 		problems = append(problems, n.problem)
 		records = append(records, n.record)
 		// Each problem adds an interval to the time until its source has a full burst again.

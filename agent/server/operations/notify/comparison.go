@@ -2,6 +2,7 @@ package notify
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strings"
@@ -22,6 +23,7 @@ const (
 	factSite    = "site "
 	factDown    = "down "
 	factCause   = "cause "
+	factOutcome = "outcome "
 	factVersion = "version " // only the latest
 )
 
@@ -117,14 +119,24 @@ func (c *comparison) recordQuietly(p *api.Problem, old *model.ProblemRecord, r m
 		_, site, _ := strings.Cut(fact, " ")
 		return slices.Contains(over, site)
 	})
+	// What a failover has lost goes out along with the return of the sites, if there are any.
+	outcome := outcomeFact(p)
+	hasOutcome := p.Outcome != "" && !slices.Contains(r.Told, outcome) && (len(over) > 0 || len(sitesOf(&r)) == 0)
+	if hasOutcome {
+		r.Told = setOf(r.Told, []string{outcome})
+	}
 	unchanged := slices.Equal(r.Told, old.Told) && r.Returns == old.Returns
 	if unchanged || len(c.change.Put) >= maxListed {
 		return
 	}
 	c.change.Put = append(c.change.Put, r)
-	if back := slices.DeleteFunc(over, c.sites.isGone); len(back) > 0 {
+	if back := slices.DeleteFunc(over, c.sites.isGone); len(back) > 0 || hasOutcome {
 		c.change.Messages = append(c.change.Messages, problemMessage(wording.SitesRecovered(back, p), r))
 	}
+}
+
+func outcomeFact(p *api.Problem) string {
+	return fmt.Sprintf("%s%.8x", factOutcome, sha256.Sum256([]byte(p.Outcome)))
 }
 
 func setOf(lists ...[]string) []string {

@@ -66,7 +66,7 @@ func (s *Service) summary(ctx context.Context, q api.Query) (*api.ClusterStatus,
 	}
 	out.NodeLossCheck = filterNodeLoss(p, loss.check)
 	out.NodeLossCheck.Summary = wording.NodeLossCheck(out.NodeLossCheck)
-	out.IfMachineDies = forecastLosses(p, snapshot, out, loss.outages, s.nodeOf, s.replica.Time())
+	out.IfMachineDies = forecastLosses(p, snapshot, out, loss.outages, s.nodeOf, &s.cfg, s.replica.Time())
 	return out, snapshot, meta, nil
 }
 
@@ -113,6 +113,7 @@ func (s *Service) addServers(ctx context.Context, out *api.ClusterStatus) {
 		}
 	}
 	out.Spare = max(0, out.Healthy-out.Voters/2-1)
+	out.Leases = len(s.replica.Snapshot().Leases())
 }
 
 // keepLowDisks copies the last known LowDisk to each unhealthy server that reports none. A full disk may be the reason

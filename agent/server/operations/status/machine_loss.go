@@ -29,16 +29,17 @@ type lossForecast struct {
 	reader  *api.Permissions
 	status  *api.ClusterStatus
 	now     time.Time
+	cfg     *Config
 	outages map[string][]outage  // by node ID
-	awaited map[string]bool      // by node ID: instances would wait for it
+	awaited map[string][]string  // by node ID: the jobs whose instances would wait for it
 	edges   map[string]*api.Node // by ID: those that work; empty if the caller sees no site
 }
 
 // forecastLosses returns the value of api.ClusterStatus.IfMachineDies. status must be complete otherwise. nodeOf is
 // Service.nodeOf.
 func forecastLosses(reader *api.Permissions, s *fsm.Snapshot, status *api.ClusterStatus, outages map[string][]outage,
-	nodeOf func(*fsm.Snapshot, *api.ServerStatus) string, now time.Time) *api.LossForecast {
-	f := &lossForecast{Snapshot: s, reader: reader, status: status, now: now, outages: outages,
+	nodeOf func(*fsm.Snapshot, *api.ServerStatus) string, cfg *Config, now time.Time) *api.LossForecast {
+	f := &lossForecast{Snapshot: s, reader: reader, status: status, now: now, cfg: cfg, outages: outages,
 		awaited: awaitedNodes(reader, s), edges: workingEdges(reader, s)}
 	all := f.machines(nodeOf)
 	for _, m := range all {
@@ -61,11 +62,11 @@ func forecastLosses(reader *api.Permissions, s *fsm.Snapshot, status *api.Cluste
 }
 
 // awaitedNodes returns the nodes that have data or locks of the jobs that the caller sees.
-func awaitedNodes(reader *api.Permissions, s *fsm.Snapshot) map[string]bool {
-	awaited := map[string]bool{}
+func awaitedNodes(reader *api.Permissions, s *fsm.Snapshot) map[string][]string {
+	awaited := map[string][]string{}
 	add := func(node, job string) {
-		if j := s.Job(job); j != nil && !j.Stopped && reader.Sees(job) {
-			awaited[node] = true
+		if j := s.Job(job); j != nil && !j.Stopped && reader.Sees(job) && !slices.Contains(awaited[node], job) {
+			awaited[node] = append(awaited[node], job)
 		}
 	}
 	for _, b := range s.AllVolumeBindings() {
@@ -191,7 +192,7 @@ func (f *lossForecast) addOutcome(m *api.MachineLoss) {
 		switch {
 		case len(f.edges) == 1:
 			m.Edge = api.EdgeLossOnly
-		case len(n.EdgeRecords) > 0 && m.Servers == "":
+		case len(n.EdgeRecords) > 0 && m.Servers == "" && f.cfg.ManagesVisitors(n):
 			m.Edge = api.EdgeLossManaged
 		default:
 			m.Edge = api.EdgeLossByHand
@@ -199,14 +200,39 @@ func (f *lossForecast) addOutcome(m *api.MachineLoss) {
 	}
 	m.Outcome = api.LossHarmless
 	losesVisitors := m.Edge == api.EdgeLossOnly || m.Edge == api.EdgeLossByHand
-	if f.awaited[m.NodeID] || m.Servers != "" || losesVisitors {
+	for _, job := range f.awaited[m.NodeID] {
+		if forecast := f.failover(m, job); forecast != nil {
+			m.Failover = append(m.Failover, *forecast)
+			m.Outcome = api.LossFailover
+		}
+	}
+	if f.awaitsPerson(m) || m.Servers != "" || losesVisitors {
 		m.Outcome = api.LossCommand
 	}
 	for _, o := range f.outages[m.NodeID] {
-		if f.reader.Sees(o.owner) && o.Outcome.Rank() > m.Outcome.Rank() {
-			m.Outcome = o.Outcome
+		if outcome := outcomeOf(m, o); f.reader.Sees(o.owner) && outcome.Rank() > m.Outcome.Rank() {
+			m.Outcome = outcome
 		}
 	}
+}
+
+// failover returns nil if it is out of the question, because the servers would be gone too.
+func (f *lossForecast) failover(m *api.MachineLoss, job string) *api.FailoverForecast {
+	if m.Alone || m.Servers != "" {
+		return nil
+	}
+	return failoverOf(f.cfg.Failover, f.Snapshot, m.NodeID, job, f.outages[m.NodeID], f.now)
+}
+
+func (f *lossForecast) awaitsPerson(m *api.MachineLoss) bool {
+	return slices.ContainsFunc(f.awaited[m.NodeID], func(job string) bool { return !m.FailsOver(job) })
+}
+
+func outcomeOf(m *api.MachineLoss, o outage) api.LossOutcome {
+	if o.Outcome == api.LossCommand && m.FailsOver(o.Job) {
+		return api.LossFailover
+	}
+	return o.Outcome
 }
 
 // pickWorst returns the machines whose loss is worst, and counts the others.
@@ -238,11 +264,13 @@ func (f *lossForecast) addDetails(m *api.MachineLoss) {
 		if !f.reader.Sees(o.owner) || len(m.Outages) == api.MaxOutages {
 			continue
 		}
+		o.Outcome = outcomeOf(m, o)
 		if !f.reader.Sees(o.Job) {
 			o.Outage = api.Outage{Site: o.Site, Guess: o.Guess, Outcome: o.Outcome}
 		}
 		m.Outages = append(m.Outages, o.Outage)
 	}
+	slices.SortStableFunc(m.Outages, func(a, b api.Outage) int { return b.Outcome.Rank() - a.Outcome.Rank() })
 	isStuck := func(o api.Outage) bool { return o.Outcome == api.LossStuck }
 	for _, l := range f.status.NodeLossCheck.Critical {
 		i := slices.IndexFunc(l.Causes, api.LossCause.NeedsNode)
@@ -254,7 +282,7 @@ func (f *lossForecast) addDetails(m *api.MachineLoss) {
 	}
 	m.Data = f.dataOn(n)
 	needsCommand := func(o api.Outage) bool { return o.Outcome == api.LossCommand }
-	if f.awaited[n.ID] || slices.ContainsFunc(m.Outages, needsCommand) {
+	if f.awaitsPerson(m) || slices.ContainsFunc(m.Outages, needsCommand) {
 		m.Recover = api.RecoverCommand(f.nameOrID(n))
 	}
 }

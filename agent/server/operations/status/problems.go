@@ -39,7 +39,8 @@ func (s *Service) collect(ctx context.Context, snapshot *fsm.Snapshot, servers *
 		tunnelProblems(liveNodes(snapshot, connected)), known,
 		view.CopyProblems(p, snapshot, func(*api.NodeVolume) bool { return true }),
 		view.StartedEmptyProblems(p, snapshot, now), view.OutageProblems(p, snapshot, bindings),
-		view.WriteLockProblems(p, snapshot), view.BackupProblems(p, snapshot, bindings, now))
+		view.WriteLockProblems(p, snapshot), view.BackupProblems(p, snapshot, bindings, now),
+		s.failoverProblems(ctx, snapshot, bindings, now))
 	all = slices.DeleteFunc(all, func(x api.Problem) bool {
 		return x.Namespace() != "" && !p.Allows(api.CapRead, x.Namespace())
 	})

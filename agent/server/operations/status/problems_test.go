@@ -100,6 +100,9 @@ func BenchmarkClusterStatus(b *testing.B) {
 		},
 		"forecast": func() {
 			forecastLosses(owner, h.Snapshot(), &api.ClusterStatus{NodeLossCheck: &api.NodeLossCheck{}}, nil, nil,
+				&Config{Failover: func(*fsm.Snapshot, string, *api.Job, time.Time) *api.FailoverForecast {
+					return nil
+				}},
 				time.Now())
 		},
 	} {

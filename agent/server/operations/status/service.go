@@ -31,8 +31,11 @@ type Config struct {
 	Stores      func(context.Context) []model.StoreFacts
 	Backups     func(context.Context) []api.BackupTarget
 	Announce    func(*replica.Leadership, notify.Problems) error // called whenever the problems may have changed
-	DataDir     string
-	Dev         bool
+	Failover    FailoverSource
+	// ManagesVisitors reports whether DNS is known to send visitors to an edge only through records that Cube manages.
+	ManagesVisitors func(*api.Node) bool
+	DataDir         string
+	Dev             bool
 }
 
 // Service implements api.StatusReader. It is safe for concurrent use.

@@ -19,7 +19,8 @@ func dumpAdvice(state *fsm.Snapshot, m *manifest, home api.VolumeBinding, homeWo
 		first = fmt.Sprintf("Run job %s, and wait until it is healthy. ", m.Job)
 		home = api.VolumeBinding{Job: m.Job, Task: m.Task, Slot: m.Slot}
 	case !homeWorks:
-		first = fmt.Sprintf("To give %s an empty volume, %srun 'cube volume release -node %.8s %s', and wait until it is healthy. ", home.Instance(), beforeRelease(state, home), home.NodeID, m.fullName())
+		first = fmt.Sprintf("To give %s an empty volume, %srun 'cube volume release -node %.8s %s', %sand wait until it is healthy. ",
+			home.Instance(), beforeRelease(state, home), home.NodeID, m.fullName(), afterRelease(state, home))
 	default:
 		first = fmt.Sprintf("That database must be empty, or rows end up in it twice. If it isn't, run 'cube stop %s' and 'cube volume delete -node %s %s', which can be undone, and run the job again. ", home.Job,
 			home.NodeName, m.fullName())
@@ -50,6 +51,16 @@ func beforeRelease(state *fsm.Snapshot, home api.VolumeBinding) (steps string) {
 		return "wait until node " + n.Name + " is down, " + steps
 	}
 	return steps
+}
+
+// afterRelease returns the step that brings back the volumes without which the instance can't start.
+func afterRelease(state *fsm.Snapshot, home api.VolumeBinding) string {
+	for _, v := range state.VolumeSetOf(state.VolumeAt(home.NodeID, home.Volume)).Volumes {
+		if node := state.LostNode(home.NodeID); v.Name != home.Volume && v.Home().NodeID == home.NodeID && node != "" {
+			return "then '" + api.RecoverCommand(node) + "' for its other volumes, "
+		}
+	}
+	return ""
 }
 
 // loaderFor returns the command that loads the output of a backup command. It only copies the arguments that it knows,

@@ -24,10 +24,13 @@ type nodeRecovery struct {
 	plan  api.NodeRecovery
 	// past has the backups that a recovery may use, by volume. The first is the latest.
 	past map[string][]*manifest
+
+	trashesOldCopies bool // see rulesOut
 }
 
-// PlanNodeRecovery implements api.VolumeBackups.
-func (s *Service) PlanNodeRecovery(ctx context.Context, node string) (*api.NodeRecovery, error) {
+// PlanNodeRecovery plans for a user if failingOver is nil. Otherwise, the plan only has the leased volumes of those
+// jobs, and the node may be connected.
+func (s *Service) PlanNodeRecovery(ctx context.Context, node string, failingOver []string) (*api.NodeRecovery, error) {
 	l, err := s.replica.CurrentLeadership()
 	if err != nil {
 		return nil, err
@@ -42,21 +45,23 @@ func (s *Service) PlanNodeRecovery(ctx context.Context, node string) (*api.NodeR
 		return nil, err
 	}
 	r.node = r.state.Node(id)
-	r.plan = api.NodeRecovery{NodeID: id, NodeName: name, Removed: r.node == nil, Steps: []api.RecoveryStep{}}
+	r.plan = api.NodeRecovery{NodeID: id, NodeName: name, At: s.replica.Time().UTC(), Removed: r.node == nil,
+		Steps: []api.RecoveryStep{}}
+	if failingOver != nil {
+		r.addSteps(ctx, func(volume string) bool {
+			j := r.state.FailoverJob(id, volume)
+			return j != nil && slices.Contains(failingOver, j.Name)
+		})
+		r.chooseNodes(ctx, s.dispatcher.Directory(l).Loads(time.Now()))
+		return &r.plan, s.replica.VerifyLeadership(ctx, l)
+	}
 	if err := r.checkLost(ctx); err != nil {
 		return nil, err
 	}
-	seen := map[string]bool{}
-	for _, b := range r.state.AllVolumeBindings() {
-		if b.NodeID == r.plan.NodeID && !seen[b.Volume] {
-			seen[b.Volume] = true
-			r.plan.Steps = append(r.plan.Steps, r.stepFor(ctx, b))
-		}
-	}
-	r.chooseMoments(ctx)
+	seen := r.addSteps(ctx, func(string) bool { return true })
 	r.plan.Locked = r.state.LockedBy(r.plan.NodeID)
 	r.addUnbound(seen)
-	r.chooseNodes(s.dispatcher.Directory(l).Loads(time.Now()))
+	r.chooseNodes(ctx, s.dispatcher.Directory(l).Loads(time.Now()))
 	for _, b := range r.state.HostBindingsOn(r.plan.NodeID) {
 		if !b.Unused && !seen[b.Source] {
 			seen[b.Source] = true
@@ -72,6 +77,19 @@ func (s *Service) PlanNodeRecovery(ctx context.Context, node string) (*api.NodeR
 		return nil, r.notDownYet()
 	}
 	return &r.plan, s.replica.VerifyLeadership(ctx, l)
+}
+
+// addSteps adds a step for each selected volume that a slot is bound to, and returns their names.
+func (r *nodeRecovery) addSteps(ctx context.Context, selects func(volume string) bool) (added map[string]bool) {
+	added = map[string]bool{}
+	for _, b := range r.state.AllVolumeBindings() {
+		if b.NodeID == r.plan.NodeID && !added[b.Volume] && selects(b.Volume) {
+			added[b.Volume] = true
+			r.plan.Steps = append(r.plan.Steps, r.stepFor(ctx, b))
+		}
+	}
+	r.chooseMoments(ctx)
+	return added
 }
 
 // blockUselessReleases blocks the releases that would start nothing, because the instance still waits for another
@@ -153,19 +171,10 @@ func (r *nodeRecovery) notDownYet() error {
 func (r *nodeRecovery) stepFor(ctx context.Context, b api.VolumeBinding) api.RecoveryStep {
 	d := r.state.VolumeData(b.NodeID, b.Volume)
 	step := api.RecoveryStep{Volume: b.Volume, Job: d.Job, Instance: d.Instance, Size: d.Size, Seed: d.Seed,
-		Unused: d.Unused}
+		Unused: d.Unused, WasEmpty: r.wasEmpty(b)}
 	name := api.QualifiedName(api.NamespaceOf(d.Job), b.Volume)
 	if r.node != nil && r.isInstalling(b) {
 		return blocked(step, "a restore to this machine has yet to end. To end it, run 'cube node remove %.8s'", b.NodeID)
-	}
-	if n := r.spareCopy(b); n != nil {
-		step = blocked(step, "node %s has a copy that may be newer than any backup: see 'cube volume status %s'",
-			n.Name, name)
-		if n.Status == api.NodeDown { // By its ID, because it may have the name of the node that is being recovered.
-			step.Problem += fmt.Sprintf(". That node is down too. If it is gone for good, first run '%s'",
-				api.RecoverCommand(fmt.Sprintf("%.8s", n.ID)))
-		}
-		return step
 	}
 	wanted := slices.ContainsFunc(r.state.VolumeBindingsOn(b.NodeID, b.Volume),
 		func(b api.VolumeBinding) bool {
@@ -181,7 +190,11 @@ func (r *nodeRecovery) stepFor(ctx context.Context, b api.VolumeBinding) api.Rec
 		m = usable[0]
 		r.past[d.Volume] = usable
 	}
+	spare := r.spareCopy(b)
 	switch {
+	case spare != nil:
+		return blocked(step, "node %s has a copy that may be newer than any backup: see 'cube volume status %s'%s",
+			spare.Name, name, r.withoutSpare(spare, m, name))
 	case err != nil && m != nil:
 		return blocked(step, "%v. To use it anyway, run 'cube volume restore %s'. For others, see 'cube volume backup list %s'", err, m.arguments(), name)
 	case err != nil:
@@ -191,7 +204,7 @@ func (r *nodeRecovery) stepFor(ctx context.Context, b api.VolumeBinding) api.Rec
 	case m != nil:
 		step.Action = api.RecoverRestore
 		return step
-	case api.LastGoodBackup(d.Backups) != nil, wanted && !r.wasEmpty(b):
+	case api.LastGoodBackup(d.Backups) != nil, wanted && !step.WasEmpty:
 		// Whoever accepts the loss of this volume expects a restore.
 		return blocked(step, "it should have a backup, but no store has one. To go on without its data, run 'cube volume release -node %.8s %s'", b.NodeID, name)
 	case d.Seed != "":
@@ -202,6 +215,24 @@ func (r *nodeRecovery) stepFor(ctx context.Context, b api.VolumeBinding) api.Rec
 	return step
 }
 
+// withoutSpare says how to go on without a copy whose node is down too. m is the volume's latest backup, or nil. That
+// node's recovery may be waiting for this one, so it is only named if this node has no such copy itself.
+func (r *nodeRecovery) withoutSpare(spare *api.Node, m *manifest, volume string) string {
+	if spare.Status != api.NodeDown {
+		return ""
+	}
+	const intro = ". That node is down too. If it is gone for good, "
+	isConflicting := func(v api.NodeVolume) bool { return v.State == api.CopyConflicting && !v.Empty }
+	switch {
+	case r.node == nil || !slices.ContainsFunc(r.node.Volumes, isConflicting):
+		// By its ID, because it may have the name of the node that is being recovered.
+		return intro + "first run '" + api.RecoverCommand(fmt.Sprintf("%.8s", spare.ID)) + "'"
+	case m != nil && !m.Dump:
+		return intro + "run 'cube volume restore " + m.arguments() + "'"
+	}
+	return intro + fmt.Sprintf("run 'cube volume release -node %.8s %s'", r.plan.NodeID, volume)
+}
+
 // isInstalling reports whether the node was lost just as it put a restore in place, which then waits for the node.
 func (r *nodeRecovery) isInstalling(b api.VolumeBinding) bool {
 	return slices.ContainsFunc(r.state.VolumeMoves(), func(m *api.VolumeMove) bool {
@@ -210,8 +241,7 @@ func (r *nodeRecovery) isInstalling(b api.VolumeBinding) bool {
 }
 
 func blocked(step api.RecoveryStep, format string, args ...any) api.RecoveryStep {
-	step.Action = api.RecoverBlocked
-	step.Problem = fmt.Sprintf(format, args...)
+	step.Block(fmt.Sprintf(format, args...))
 	return step
 }
 

@@ -41,6 +41,9 @@ func (r *nodeRecovery) usableBackups(ctx context.Context,
 	if err != nil {
 		return nil, warnings, err
 	}
+	if !latest.isPastOf(row) && !latest.isLaterThan(row, f.backups) {
+		latest = cmp.Or(f.restoredData(ctx, row), latest)
+	}
 	switch {
 	case !replacesIt(latest) || latest.Lineage != row.Lineage:
 		err = fmt.Errorf("the latest backup %s is of another copy of the volume", latest)
@@ -53,6 +56,24 @@ func (r *nodeRecovery) usableBackups(ctx context.Context,
 		return (m.sameHistory(latest) || m.isPastOf(row)) && !m.Damaged && !m.Foreign && !m.Dump
 	})
 	return append([]*manifest{latest}, others...), warnings, err
+}
+
+// restoredData returns what the volume's last restore has put into it, or nil. Until the next backup, the stores have
+// nothing newer of that history.
+func (f found) restoredData(ctx context.Context, row fsm.BackedUpVolume) *manifest {
+	for _, s := range row.Stores {
+		if row.RestoredFrom == "" || s.LastID != row.RestoredFrom {
+			continue
+		}
+		m, err := f.selectBackup(ctx, api.VolumeBackupSelector{Backup: s.LastID})
+		if err == nil && m.isBase() && m.Time.Before(s.LastGood) {
+			m, err = f.selectBackup(ctx, api.VolumeBackupSelector{Backup: s.LastID, At: s.LastGood})
+		}
+		if err == nil {
+			return m
+		}
+	}
+	return nil
 }
 
 // chooseMoments gives each restore its backup. The volumes that share their pauses get the latest one that all have.
@@ -78,6 +99,7 @@ func (r *nodeRecovery) chooseMoments(ctx context.Context) {
 		case !warned[names[0]]:
 			warned[names[0]] = true
 			step.Warnings = append(step.Warnings, wording.NoCommonMoment(step.Job, names))
+			step.Doubt = step.Warnings[len(step.Warnings)-1].Line()
 		}
 		if m.ID != latest.ID {
 			step.Backup = m.ID
@@ -161,11 +183,23 @@ func (r *nodeRecovery) setBackup(step *api.RecoveryStep, m *manifest) {
 		step.Until = step.Move.Backup.Time
 	}
 	row, _ := r.state.BackedUpVolumeAt(r.plan.NodeID, step.Volume)
+	if m.Restore != row.Restore && m.ID == row.RestoredFrom && m.replay != api.ReplayAll { // See restoredData.
+		step.Backup = m.ID
+		if m.replay == api.ReplayToTime {
+			step.At = m.Time
+		}
+		if restore := r.state.VolumeMove(row.Restore); restore != nil {
+			step.Unchanged = restore.StartedAt
+		}
+	}
 	for _, s := range row.Stores {
 		if s.LastID == m.ID && step.Until.Equal(m.Time) {
 			step.Unchanged = api.Latest(step.Unchanged, s.Watch.Unchanged)
 		}
 	}
 	step.Lost = max(0, r.replica.Time().Sub(api.Latest(step.Until, step.Unchanged)))
-	step.Warnings = append(step.Warnings, view.OlderDataWarnings(r.state, m.namespace(), m.Volume, step.Until)...)
+	for _, w := range view.OlderDataWarnings(r.state, m.namespace(), m.Volume, step.Until) {
+		step.Warnings = append(step.Warnings, w)
+		step.Doubt = w.Line()
+	}
 }

@@ -83,7 +83,7 @@ func (r *rehearsal) exec(ctx context.Context, request api.ExecRequest, output io
 func (r *rehearsal) restore(ctx context.Context) error {
 	for _, m := range r.backups {
 		r.say(fmt.Sprintf("restoring a copy of volume %s to %s from backup %s", m.Volume, r.result.NodeName, m))
-		c, err := r.planRestore(r.replica.Snapshot(), m, api.VolumeRestoreRequest{To: r.row.Node})
+		c, err := r.planRestore(ctx, r.replica.Snapshot(), m, api.VolumeRestoreRequest{To: r.row.Node})
 		if err != nil {
 			return err
 		}

@@ -10,7 +10,6 @@ import (
 	"cube/agent/server/core/replica"
 	"cube/agent/server/core/view"
 	"cube/agent/server/security/access"
-	"cube/agent/server/storage/volumes"
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
@@ -41,17 +40,20 @@ func (s *Service) RestoreVolume(ctx context.Context, name string, r api.VolumeRe
 			return view.FilterMove(api.PermissionsFrom(ctx), move), nil
 		}
 	}
-	c, err := s.planRestore(state, m, r)
+	c, err := s.planRestore(ctx, state, m, r)
 	if err != nil {
 		return nil, err
 	}
-	warnings, err := checkRestore(api.PermissionsFrom(ctx), state, m, c, r)
+	warnings, err := s.checkRestore(ctx, state, m, c, r)
 	if err != nil {
 		return nil, err
 	}
 	w = auditlog.About(w, m.fullName(),
 		auditlog.Fields("backup", m.ID[:8], "to", state.NodeName(c.To), "no-undo", r.NoUndo))
 	c.Backup.Replace = w.Consent.CoversVolume(m.Volume) && r.LostNode == ""
+	if old := state.Node(c.To).Volume(m.Volume); r.LostNode != "" && old != nil {
+		c.Backup.Replace = old.State == api.CopyReplaced
+	}
 	if _, err := s.replica.Apply(c, replica.UserOrigin(w)); err != nil {
 		return nil, wording.WithWarnings(err, warnings)
 	}
@@ -63,8 +65,9 @@ func (s *Service) RestoreVolume(ctx context.Context, name string, r api.VolumeRe
 }
 
 // checkRestore refuses a restore that the caller may not start or can't mean. It returns what the caller should know.
-func checkRestore(p *api.Permissions, state *fsm.Snapshot, m *manifest, c *fsm.RestoreVolume,
+func (s *Service) checkRestore(ctx context.Context, state *fsm.Snapshot, m *manifest, c *fsm.RestoreVolume,
 	r api.VolumeRestoreRequest) ([]api.Problem, error) {
+	p := api.PermissionsFrom(ctx)
 	if err := authorizeRestore(p, state, c); err != nil {
 		return nil, err
 	}
@@ -76,7 +79,7 @@ func checkRestore(p *api.Permissions, state *fsm.Snapshot, m *manifest, c *fsm.R
 			return nil, err
 		}
 	}
-	relocation, err := volumes.CheckRestore(p, state, c)
+	relocation, err := s.Volumes.CheckRestore(ctx, state, c)
 	if err == nil && r.Backup == "latest" && r.At.IsZero() && r.LostNode == "" {
 		err = checkNoneLeftLost(state, m, c, relocation)
 	}
@@ -173,7 +176,7 @@ func latestRestore(state *fsm.Snapshot, m *manifest) *api.VolumeMove {
 	return nil
 }
 
-func (s *Service) planRestore(state *fsm.Snapshot, m *manifest,
+func (s *Service) planRestore(ctx context.Context, state *fsm.Snapshot, m *manifest,
 	r api.VolumeRestoreRequest) (*fsm.RestoreVolume, error) {
 	home := homeOf(state, m)
 	if m.Dump {
@@ -181,13 +184,13 @@ func (s *Service) planRestore(state *fsm.Snapshot, m *manifest,
 		homeWorks := s.dispatcher.Reaches(n) && n.Volume(m.Volume) != nil && home.Allows(n)
 		return nil, dumpAdvice(state, m, home, homeWorks)
 	}
-	to, err := s.destination(state, r.To, home, m)
+	to, err := s.destination(ctx, state, r.To, home, m)
 	if err != nil {
 		return nil, err
 	}
 	c := &fsm.RestoreVolume{Volume: m.Source, From: home.NodeID, To: to.ID, Backup: api.VolumeRestore{ID: m.ID,
 		Time: m.Time, Lineage: m.Lineage, Job: m.Job, AfterStop: m.AfterStop, NoUndo: r.NoUndo, Replay: m.replay,
-		Moment: m.Moment}}
+		Moment: m.Moment, Failover: r.Failover}}
 	c.Volume.Made = &api.VolumeOrigin{}
 	switch {
 	case !s.dispatcher.Reaches(to):
@@ -195,7 +198,8 @@ func (s *Service) planRestore(state *fsm.Snapshot, m *manifest,
 	case !hasRestic(to):
 		return nil, api.Errorf(api.CodeInvalid, "node %s has no restic: %s", to.Name, installRestic)
 	}
-	c.Backup.Off = c.From != "" && !s.dispatcher.Reaches(state.Node(c.From))
+	isFenced := state.Lease(c.From, m.Volume).State == fsm.LeaseExpired && c.From != c.To
+	c.Backup.Off = c.From != "" && (isFenced || !s.dispatcher.Reaches(state.Node(c.From)))
 	return c, nil
 }
 
@@ -227,7 +231,7 @@ func homeOf(state *fsm.Snapshot, m *manifest) (home api.VolumeBinding) {
 	return home
 }
 
-func (s *Service) destination(state *fsm.Snapshot, name string, home api.VolumeBinding,
+func (s *Service) destination(ctx context.Context, state *fsm.Snapshot, name string, home api.VolumeBinding,
 	m *manifest) (*api.Node, error) {
 	if name != "" {
 		return s.dispatcher.FindNode(state, name)
@@ -235,7 +239,7 @@ func (s *Service) destination(state *fsm.Snapshot, name string, home api.VolumeB
 	if n := state.Node(home.NodeID); s.dispatcher.Reaches(n) {
 		return n, nil
 	}
-	if n := s.newHome(state, home, m); n != nil {
+	if n := s.newHome(ctx, state, home, m); n != nil {
 		return n, nil
 	}
 	ready := slices.DeleteFunc(state.FindNodes(""), func(n *api.Node) bool {

@@ -29,6 +29,7 @@ import (
 	"cube/agent/server/core/keyring"
 	"cube/agent/server/core/replica"
 	"cube/agent/server/storage/backup"
+	"cube/agent/server/storage/volumes"
 	"cube/api"
 	"cube/internal/lib/restic"
 	"cube/internal/lib/share"
@@ -45,7 +46,8 @@ const (
 
 // Service implements api.VolumeBackups. It is safe for concurrent use.
 type Service struct {
-	Restic restic.Twin // nil except in tests; set before the first use
+	Restic  restic.Twin      // nil except in tests; set before the first use
+	Volumes *volumes.Service // likewise, but never nil
 
 	replica    *replica.Replica
 	keyring    *keyring.Service

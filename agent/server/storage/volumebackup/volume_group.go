@@ -2,6 +2,7 @@ package volumebackup
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -22,7 +23,7 @@ type volumeGroup struct {
 }
 
 // chooseNodes gives each restore its node, or blocks it.
-func (r *nodeRecovery) chooseNodes(loads map[string]api.NodeLoad) {
+func (r *nodeRecovery) chooseNodes(ctx context.Context, loads map[string]api.NodeLoad) {
 	var groups []*volumeGroup
 	var sets []*scheduler.VolumeSet
 	for i := range r.plan.Steps {
@@ -36,9 +37,16 @@ func (r *nodeRecovery) chooseNodes(loads map[string]api.NodeLoad) {
 			g.blockFor(volume)
 			continue
 		}
+		missing := map[string]string{} // by node ID: an image, or ""
 		g.RulesOut = func(n *api.Node) api.Reason {
 			if why := cmp.Or(r.rulesOut(g, n), g.lacksDisk(n, loads[n.ID], groups)); why != "" {
 				return reason.FromText(why)
+			}
+			if _, asked := missing[n.ID]; !asked {
+				missing[n.ID] = r.Volumes.MissingImage(ctx, n, g.Instances)
+			}
+			if missing[n.ID] != "" {
+				return reason.FromText("it lacks the image " + missing[n.ID] + ", which is in no registry")
 			}
 			return ""
 		}
@@ -46,6 +54,13 @@ func (r *nodeRecovery) chooseNodes(loads map[string]api.NodeLoad) {
 		sets = append(sets, &g.VolumeSet)
 	}
 	scheduler.PlaceVolumes(r.state, sets)
+	if slices.ContainsFunc(groups, func(g *volumeGroup) bool { return g.Node == nil }) {
+		r.trashesOldCopies = true
+		for _, g := range groups {
+			g.Node, g.Refusals = nil, nil
+		}
+		scheduler.PlaceVolumes(r.state, sets)
+	}
 	for _, g := range groups {
 		for _, step := range g.restores {
 			if step.Move != nil { // Its restore has already begun.
@@ -53,6 +68,10 @@ func (r *nodeRecovery) chooseNodes(loads map[string]api.NodeLoad) {
 			}
 			if g.Node != nil {
 				step.To, step.ToName = g.Node.ID, g.Node.Name
+				if old := g.Node.Volume(step.Volume); old != nil && old.State == api.CopyReplaced && !old.Empty {
+					step.Warnings = append(step.Warnings, wording.JobWarning(step.Job,
+						"the replaced copy of volume "+step.Volume+" on "+step.ToName+" goes to the trash", ""))
+				}
 			} else {
 				*step = blocked(*step, "no node can take it (%s). Add a machine, or make room on one", g.refusals())
 			}
@@ -61,14 +80,14 @@ func (r *nodeRecovery) chooseNodes(loads map[string]api.NodeLoad) {
 }
 
 // newHome returns the node that a recovery would choose for a volume whose home is out of reach, or nil.
-func (s *Service) newHome(state *fsm.Snapshot, home api.VolumeBinding, m *manifest) *api.Node {
+func (s *Service) newHome(ctx context.Context, state *fsm.Snapshot, home api.VolumeBinding, m *manifest) *api.Node {
 	l, err := s.replica.CurrentLeadership()
 	if err != nil || home.Job == "" {
 		return nil
 	}
 	r := &nodeRecovery{Service: s, state: state, plan: api.NodeRecovery{NodeID: home.NodeID,
 		Steps: []api.RecoveryStep{{Action: api.RecoverRestore, Volume: home.Volume, Job: home.Job, Size: m.Size}}}}
-	r.chooseNodes(s.dispatcher.Directory(l).Loads(time.Now()))
+	r.chooseNodes(ctx, s.dispatcher.Directory(l).Loads(time.Now()))
 	return state.Node(r.plan.Steps[0].To)
 }
 
@@ -88,6 +107,7 @@ func (g *volumeGroup) blockFor(volume string) {
 	for _, step := range g.restores {
 		if step.Move == nil {
 			*step = blocked(*step, "it has a backup, but must stay with volume %s", volume)
+			step.Follows = true
 		}
 	}
 }
@@ -121,12 +141,13 @@ func (r *nodeRecovery) groupOf(volume string) *volumeGroup {
 	return g
 }
 
-// rulesOut returns why the group's volumes can't be restored to a node, or "". A recovery never replaces data.
+// rulesOut returns why the group's volumes can't be restored to a node, or "". A recovery replaces no data, except
+// that with no other choice, it puts a copy into the trash that an earlier recovery has given up.
 func (r *nodeRecovery) rulesOut(g *volumeGroup, n *api.Node) string {
 	switch {
 	case len(g.homes) > 0 && !slices.Contains(g.homes, n.ID):
 		return "the job's other volumes are on " + r.state.NodeName(g.homes[0])
-	case !n.Ready() || !r.dispatcher.Reaches(n):
+	case !n.Ready() || !r.dispatcher.Reaches(n) || n.ID == r.plan.NodeID:
 		return "not ready, or not eligible"
 	case !hasRestic(n):
 		return "restic is not installed"
@@ -138,7 +159,8 @@ func (r *nodeRecovery) rulesOut(g *volumeGroup, n *api.Node) string {
 		}
 		v := n.Volume(step.Volume)
 		inUse := len(r.state.VolumeBindingsOn(n.ID, step.Volume)) > 0 || slices.Contains(n.MovingVolumes, step.Volume)
-		if inUse || (v != nil && !acceptsRestore(v, step.Job)) {
+		givesWay := v != nil && r.trashesOldCopies && v.State == api.CopyReplaced && step.Action == api.RecoverRestore
+		if inUse || (v != nil && !givesWay && !acceptsRestore(v, step.Job)) {
 			return "it already has a volume " + step.Volume
 		}
 	}

@@ -50,7 +50,7 @@ func (s *Service) ImportVolume(ctx context.Context, name string, to api.VolumeLo
 	c.Backup.ID = id
 	c.Backup.Lineage = cmp.Or(c.Backup.Lineage, id)
 	c.Backup.Replace = w.Consent.CoversVolume(name)
-	relocation, err := CheckRestore(p, snapshot, c)
+	relocation, err := s.CheckRestore(ctx, snapshot, c)
 	if err != nil {
 		return nil, err
 	}

@@ -47,7 +47,7 @@ func (s *Service) MoveVolume(ctx context.Context, name string, r api.VolumeMoveR
 	w = auditlog.About(w, name, auditlog.Fields("from", from.NodeName, "to", to.Name))
 	move := &fsm.MoveVolume{Volume: name, From: from.NodeID, To: to.ID}
 	relocation, err := snapshot.PlanMove(move)
-	if err := checkRelocation(p, snapshot, relocation, err); err != nil {
+	if err := s.checkRelocation(ctx, snapshot, relocation, move.From, err); err != nil {
 		return nil, err
 	}
 	// Check with the destination node first to avoid stopping instances for a move that can't succeed.

@@ -162,7 +162,7 @@ func (s *Service) RecoverVolume(ctx context.Context, name string, r api.VolumeRe
 	}
 	c := s.planRecovery(snapshot, spare, from)
 	c.Backup.Replace, c.Backup.NoUndo = w.Consent.CoversVolume(name), r.NoUndo
-	relocation, err := CheckRestore(p, snapshot, c)
+	relocation, err := s.CheckRestore(ctx, snapshot, c)
 	if err != nil {
 		return nil, err
 	}

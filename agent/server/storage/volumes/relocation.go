@@ -1,6 +1,7 @@
 package volumes
 
 import (
+	"context"
 	"slices"
 
 	"cube/api"
@@ -13,13 +14,32 @@ import (
 
 // CheckRestore adds to the state's own checks of a restore, an import or a recovery. It refuses one that takes along
 // a volume that isn't the caller's, or that would leave an instance unable to run.
-func CheckRestore(p *api.Permissions, s *fsm.Snapshot, c *fsm.RestoreVolume) (fsm.Relocation, error) {
-	r, err := s.PlanRestore(c)
-	return r, checkRelocation(p, s, r, err)
+func (s *Service) CheckRestore(ctx context.Context, state *fsm.Snapshot,
+	c *fsm.RestoreVolume) (fsm.Relocation, error) {
+	r, err := state.PlanRestore(c)
+	return r, s.checkRelocation(ctx, state, r, c.From, err)
 }
 
-// checkRelocation takes the results of a plan. A lack of rights comes first, because the error may name other volumes.
-func checkRelocation(p *api.Permissions, s *fsm.Snapshot, r fsm.Relocation, refusal error) error {
+// checkRelocation takes the results of a plan. It also asks the new node for the images that are in no registry.
+func (s *Service) checkRelocation(ctx context.Context, state *fsm.Snapshot, r fsm.Relocation, from string,
+	refusal error) error {
+	p, to := api.PermissionsFrom(ctx), state.Node(r.To)
+	instances := slices.Clone(r.Instances)
+	if err := checkPlacement(p, state, r, refusal); err != nil || to == nil || from == r.To {
+		return err
+	}
+	image := s.MissingImage(ctx, to, instances)
+	if image == "" {
+		return nil
+	}
+	if slices.ContainsFunc(instances, func(i model.TaskOfJob) bool { return !p.Sees(i.Job.Name) }) {
+		return api.Errorf(api.CodeConflict, "node %s lacks an image that the volume's users need: ask an operator", to.Name)
+	}
+	return api.Errorf(api.CodeConflict, "%s", wording.LacksLocalImage("node "+to.Name+" doesn't have", image))
+}
+
+// checkPlacement takes the results of a plan. A lack of rights comes first, because the error may name other volumes.
+func checkPlacement(p *api.Permissions, s *fsm.Snapshot, r fsm.Relocation, refusal error) error {
 	if len(r.Volumes) == 0 {
 		return refusal
 	}

@@ -17,6 +17,9 @@ import (
 
 // Service implements api.Volumes. It is safe for concurrent use.
 type Service struct {
+	// MissingImage is images.Service.MissingImage. Set it before the first use.
+	MissingImage func(context.Context, *api.Node, []model.TaskOfJob) string
+
 	replica    *replica.Replica
 	roster     *members.Roster
 	audit      *audit.Service

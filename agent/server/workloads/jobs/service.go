@@ -44,6 +44,7 @@ type Service struct {
 
 	problemsByJob ProblemSource
 	ownProblems   ProblemSource
+	failoverNeeds func(*fsm.Snapshot) string
 	serverLoss    ServerLossSource
 	memory        int64 // the machine's
 }
@@ -59,6 +60,9 @@ type ServerLossSource func(context.Context, []*api.Node) api.ServerLoss
 
 // TakeServerLossFrom is like TakeProblemsFrom.
 func (s *Service) TakeServerLossFrom(source ServerLossSource) { s.serverLoss = source }
+
+// TakeFailoverNeedsFrom is like TakeProblemsFrom. The source returns what the cluster lacks for a failover, or "".
+func (s *Service) TakeFailoverNeedsFrom(source func(*fsm.Snapshot) string) { s.failoverNeeds = source }
 
 // New returns the service.
 func New(r *replica.Replica, keyring *keyring.Service, audit *audit.Service, dispatcher *dispatcher.Service,

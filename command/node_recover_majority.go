@@ -1,0 +1,49 @@
+package command
+
+import (
+	"context"
+	"time"
+
+	"cube/api"
+	"cube/command/cli"
+	"cube/internal/lib/signal"
+)
+
+// regainLeader lets the last server go on alone, if the cluster has no leader. The user has to say in advance that
+// all other servers are off.
+func regainLeader(ctx context.Context, s *cli.Session, c api.Cluster) (rebuilt bool, _ error) {
+	if _, err := c.Health(ctx); api.CodeOf(err) != api.CodeNoLeader { // The next request reports any other error.
+		return false, nil
+	}
+	err := c.ContinueAlone(ctx, s.WriteMeta())
+	if api.CodeOf(err) == api.CodeConflict { // The servers are only electing.
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	s.Print("This server now goes on alone\n")
+	return true, takeOver(ctx, s, c)
+}
+
+// takeOver ends the hold of a server that goes on alone, and gives it the DNS records.
+func takeOver(ctx context.Context, s *cli.Session, c api.Cluster) error {
+	if !signal.Pause(ctx, time.Second) { // Its agent restarts.
+		return ctx.Err()
+	}
+	if err := (&resumption{yes: true}).run(ctx, s, c); err != nil {
+		return err
+	}
+	settings, _, err := c.Settings(ctx, api.Query{})
+	if err != nil {
+		return err
+	}
+	for _, provider := range settings.ACME.DNS {
+		for _, name := range provider.EdgeNames {
+			if _, err := c.AdoptEdgeName(ctx, api.EdgeName{Name: name}, s.WriteMeta()); err != nil {
+				s.PrintWarnings([]api.Problem{{Summary: "DNS still leads to the lost machines", Reason: err.Error() + ".",
+					Hint: "Run 'cube route adopt " + name + "'."}})
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,339 @@
+package cubetest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"cube/api"
+	"cube/api/brief"
+	"cube/client"
+	"cube/client/driver"
+	"cube/client/storage/lease"
+	"cube/internal/protocol/identity"
+)
+
+// failedOver is a loss that a job's standing consent has covered.
+type failedOver struct {
+	to   place
+	at   time.Time
+	lost time.Duration // from the first write that is gone to the last
+}
+
+// keeperHost runs a machine's lease.Keeper. Like the real process, that outlives the agent, but not the machine.
+type keeperHost struct {
+	machine  *Agent
+	programs *programs
+
+	mu      sync.Mutex
+	keeper  *lease.Keeper // nil if none runs
+	stop    func()
+	freezes int // guarded by programs.mu
+}
+
+func (h *keeperHost) Start(before lease.Status) error {
+	h.Stop()
+	dir := filepath.Join(h.machine.DataDir(), "client")
+	credentials, err := identity.Load(dir, api.RoleClient)
+	if err := errors.Join(err, os.MkdirAll(lease.Dir(dir), 0o700)); err != nil {
+		return err
+	}
+	k := lease.NewKeeper(lease.KeeperConfig{Dir: lease.Dir(dir), Credentials: credentials, Writers: h,
+		Dial: h.machine.net.Host(h.machine.IP).Dial, Log: hclog.NewNullLogger(),
+		Uptime: func() time.Duration { return time.Duration(time.Now().UnixNano()) }}, before)
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { k.Run(ctx) })
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.keeper, h.stop = k, func() { cancel(); running.Wait() }
+	return nil
+}
+
+func (h *keeperHost) Stop() {
+	h.mu.Lock()
+	stop := h.stop
+	h.keeper, h.stop = nil, nil
+	h.mu.Unlock()
+	if stop != nil {
+		stop()
+	}
+}
+
+func (h *keeperHost) Exchange(servers []string) (lease.Status, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.keeper == nil {
+		return lease.Status{}, errors.New("no keeper runs")
+	}
+	return h.keeper.Exchange(servers), nil
+}
+
+func (h *keeperHost) IsCurrent(lease.Status) bool { return true }
+
+func (h *keeperHost) each(volume string, do func(*program)) (found bool) {
+	h.programs.mu.Lock()
+	defer h.programs.mu.Unlock()
+	for _, p := range h.programs.alive() {
+		if p.place.machine == h.machine.Name && p.place.name == volume {
+			found = true
+			do(p)
+		}
+	}
+	return found
+}
+
+func (h *keeperHost) Exist(volume string) bool { return h.each(volume, func(*program) {}) }
+func (h *keeperHost) Thaw(volume string)       { h.each(volume, func(p *program) { p.frozen = false }) }
+
+func (h *keeperHost) Freeze(volume string) {
+	h.each(volume, func(p *program) {
+		p.frozen = true
+		h.freezes++
+	})
+}
+
+func (h *keeperHost) Kill(volume string) {
+	h.each(volume, func(p *program) { h.machine.Engine.Kill(p.handle.Key.Allocation, driver.Exit{Code: 137}) })
+}
+
+// night is an operator who sleeps, while an app with failover runs on three servers and three machines.
+type night struct {
+	*operator
+	keepers map[*Agent]*keeperHost
+	healed  []func()
+}
+
+const nightVolume = "shop_shop"
+
+var shopApp = &app{name: "shop"}
+
+func withNight(t *testing.T, seed uint64, work func(*night)) {
+	n := &night{keepers: map[*Agent]*keeperHost{}}
+	withOperator(t, seed, func(o *operator) {
+		defer func() {
+			for m, h := range n.keepers {
+				_ = m.Stop() // It may be cut off.
+				h.Stop()
+			}
+		}()
+		n.operator = o
+		o.must("stop " + o.apps[0].job)
+		o.apps = nil
+		for _, m := range o.Clients {
+			h, customize := &keeperHost{machine: m, programs: o.programs}, m.cfg.Client.Customize
+			n.keepers[m] = h
+			m.RestartWith(func(c *client.Config) {
+				customize(c)
+				c.Leases = h
+			})
+		}
+		o.reconnect()
+		o.failsOver = true
+		n.run("failover {}")
+		work(n)
+	}, withPager, func(o *operator) { o.minServers, o.setting = 3, setting{namespace: api.DefaultNamespace} })
+}
+
+func (n *night) run(key string) {
+	n.runOn(n.Clients[0], api.DefaultNamespace, writingTask("shop", "backup {}", key))
+}
+
+func (n *night) home() *Agent { return n.machineOf("shop") }
+
+// serves reports whether the app has just acknowledged a write.
+func (n *night) serves() bool { return time.Since(n.dataOf(shopApp).written) <= 2*writeInterval }
+
+func (n *night) awaitService(within time.Duration) time.Duration {
+	start := time.Now()
+	if !holdsWithin(within, n.serves) {
+		n.fail("the app isn't back after %s:\n%s", within, n.cube("status").out)
+	}
+	return time.Since(start)
+}
+
+func (n *night) freezes() (total int) {
+	n.programs.mu.Lock()
+	defer n.programs.mu.Unlock()
+	for _, h := range n.keepers {
+		total += h.freezes
+	}
+	return total
+}
+
+func (n *night) onHeal(f func()) { n.healed = append(n.healed, f) }
+
+func (n *night) heal() {
+	n.tell("all is repaired")
+	n.Net.Heal()
+	for _, f := range n.healed {
+		f()
+	}
+	n.healed = nil
+}
+
+func (n *night) powerOff(m *Agent) {
+	if !m.Running() {
+		return
+	}
+	if m.Engine == nil {
+		n.tell("FAULT: %s is powered off", m.Name)
+		m.Crash()
+		n.onHeal(m.Return)
+		return
+	}
+	n.strike(m, poweredOff)
+	n.keepers[m].Stop()
+	n.onHeal(func() { n.repair(m) })
+}
+
+func (n *night) stopAgent(m *Agent) {
+	if m.Running() {
+		n.tell("FAULT: the agent of %s stops", m.Name)
+		_ = m.Stop() // It may be cut off.
+		n.onHeal(m.Start)
+	}
+}
+
+// cutSome cuts a random part of a machine's connections, each in one direction or in both.
+func (n *night) cutSome(m *Agent) {
+	for _, other := range n.agents() {
+		in, out := n.r.IntN(3) == 0, n.r.IntN(2) == 0
+		if other == m || (!in && !out) {
+			continue
+		}
+		n.tell("FAULT: %s is cut off from %s (in: %t, out: %t)", m.Name, other.Name, in, out)
+		if in {
+			n.Net.Cut(other.IP, m.IP)
+		}
+		if out {
+			n.Net.Cut(m.IP, other.IP)
+		}
+	}
+}
+
+func (n *night) isolate(group ...*Agent) {
+	var addresses, names []string
+	for _, m := range group {
+		addresses, names = append(addresses, m.IP), append(names, m.Name)
+	}
+	n.tell("FAULT: %v are cut off from the rest", names)
+	n.Net.Partition(addresses)
+}
+
+func (n *night) loseStore() {
+	if _, err := os.Stat(n.store() + ".away"); err == nil {
+		return
+	}
+	n.tell("FAULT: the store is down")
+	n.Servers[0].check(os.Rename(n.store(), n.store()+".away"))
+	n.onHeal(func() {
+		n.Servers[0].check(errors.Join(os.RemoveAll(n.store()), os.Rename(n.store()+".away", n.store())))
+	})
+}
+
+func (n *night) strikeAtRandom() {
+	home, server := n.home(), pick(n.r, n.Servers...)
+	pick(n.r,
+		func() { n.powerOff(home) },
+		func() { n.powerOff(pick(n.r, n.agents()...)) },
+		func() { n.isolate(home) },
+		func() { n.isolate(home, server) },
+		func() { n.cutSome(home) },
+		func() { n.cutSome(server) },
+		func() { n.stopAgent(home) },
+		func() {
+			n.powerOff(server)
+			n.powerOff(pick(n.r, n.Servers...))
+		},
+		func() {
+			n.tell("FAULT: the network of %s stalls", home.Name)
+			n.Net.Stall(home.IP, time.Duration(5+n.r.IntN(200))*time.Second)
+		},
+		n.loseStore,
+	)()
+}
+
+// play goes through some troubles, each of which ends by itself.
+func (n *night) play(troubles int) {
+	for range troubles {
+		if n.failed() {
+			return
+		}
+		if n.r.IntN(4) == 0 {
+			n.loseOneAgent(pick(n.r, n.agents()...))
+			continue
+		}
+		for range 1 + n.r.IntN(3) {
+			n.strikeAtRandom()
+			n.pause(pick(n.r, 1, 15, 30, 110, 125, 135, 200))
+		}
+		n.heal()
+		n.pause(200) // A stall may last that long.
+		n.awaitService(5 * time.Minute)
+		n.checkAnnouncedLosses()
+		n.dropOldCopies()
+	}
+}
+
+// loseOneAgent checks that the app doesn't notice.
+func (n *night) loseOneAgent(m *Agent) {
+	home, freezes := n.home(), n.freezes()
+	n.stopAgent(m)
+	n.pause(200)
+	if n.home() != home || n.freezes() != freezes || !n.serves() {
+		n.fail("the agent of %s has caused a freeze or a failover", m.Name)
+	}
+	n.heal()
+	n.pause(40)
+}
+
+// dropOldCopies does what a person does in the morning, so that the machines can take the volume again.
+func (n *night) dropOldCopies() {
+	n.consents = true
+	for _, m := range n.Clients {
+		if _, err := os.Stat(m.DataDir() + "/client/volumes/" + nightVolume); err == nil && m != n.home() {
+			n.insist("volume delete -node " + m.Name + " " + nightVolume)
+		}
+	}
+	n.pause(30)
+}
+
+var announcedLoss = regexp.MustCompile(nightVolume + ` on (\w+), without at most (\w+) of writes`)
+
+// checkAnnouncedLosses checks that the chat has heard of each failover, and of no smaller loss than the real one.
+func (n *night) checkAnnouncedLosses() {
+	n.mu.Lock()
+	losses := n.failovers
+	n.failovers = nil
+	n.mu.Unlock()
+	for _, loss := range losses {
+		covers := func(m chatMessage) bool {
+			said := announcedLoss.FindStringSubmatch(m.Text)
+			if said == nil || said[1] != loss.to.machine || m.at.Before(loss.at.Add(-time.Minute)) {
+				return false
+			}
+			limit, _ := brief.ParseDuration(said[2])
+			return limit >= loss.lost
+		}
+		if !slices.ContainsFunc(n.pager.chat.aboutProblems(), covers) {
+			n.fail("%s has lost %s, but the chat has:\n%s", loss.to, loss.lost, n.chatText())
+		}
+	}
+}
+
+func (n *night) chatText() (text string) {
+	for _, m := range n.pager.chat.aboutProblems() {
+		text += fmt.Sprintln(m)
+	}
+	return text
+}
