@@ -188,7 +188,7 @@ func (n *night) powerOff(m *Agent) {
 	if m.Engine == nil {
 		n.tell("FAULT: %s is powered off", m.Name)
 		m.Crash()
-		n.onHeal(m.Return)
+		n.healed = slices.Insert(n.healed, 0, m.Return) // The repair of a node waits for the servers.
 		return
 	}
 	n.strike(m, poweredOff)
