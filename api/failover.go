@@ -30,6 +30,8 @@ const (
 	LeaseTerm = 20 * time.Second
 	// LeaseExpiry is how long the servers wait after their last grant. The node needs a moment to freeze.
 	LeaseExpiry = LeaseTerm + 5*time.Second
+	// FingerprintInterval is how old a node's news of its volumes and drivers may be.
+	FingerprintInterval = 30 * time.Second
 	// FailoverServers is the smallest number of servers that keeps a majority without one machine.
 	FailoverServers = 3
 

@@ -193,7 +193,7 @@ func (t Tuning) withDefaults() Tuning {
 		t.Starts = 64
 	}
 	if t.Fingerprint <= 0 {
-		t.Fingerprint = 30 * time.Second
+		t.Fingerprint = api.FingerprintInterval
 	}
 	if t.ImageGC <= 0 {
 		t.ImageGC = 5 * time.Minute

@@ -90,11 +90,11 @@ func failoverLines(all []api.FailoverForecast) (lines []string) {
 			lacks = cmp.Or(lacks, "It takes a person, because "+f.Lacks+".")
 			continue
 		}
-		loss := "none of its data"
+		loss := "" // An empty volume may just have got its first files.
 		if f.AtMost > 0 {
-			loss = "up to " + durationRoundedUp(f.AtMost) + " of writes"
+			loss = ", and loses up to " + durationRoundedUp(f.AtMost) + " of writes"
 		}
-		lines = append(lines, fmt.Sprintf("%s comes back by itself after %s and the restore, and loses %s.", f.Job,
+		lines = append(lines, fmt.Sprintf("%s comes back by itself after %s and the restore%s.", f.Job,
 			brief.Duration(f.After), loss))
 	}
 	return appendNew(shortened(lines, "job"), lacks)

@@ -203,8 +203,12 @@ func lossOf(state *fsm.Snapshot, node string, step *api.RecoveryStep,
 		return 0, ""
 	case !step.WasEmpty:
 		return 0, "it has files, but no backup"
-	default: // It was empty when its node last said.
-		lost = stopped.Sub(n.StatusAt)
+	default: // It was empty when its node last looked.
+		lost = api.FingerprintInterval
+		if n.Status == api.NodeDown {
+			_, silence := state.Settings().Scheduling.GracePeriods()
+			lost += stopped.Sub(n.StatusAt.Add(-silence))
+		}
 	}
 	if lost > j.Failover.LossLimit() {
 		return 0, wording.LossAboveLimit(lost, j.Failover.LossLimit())
