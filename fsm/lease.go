@@ -173,25 +173,42 @@ func (t *tables) FailoverJob(node, volume string) *api.Job {
 }
 
 // IsOutOfOrder reports whether a node that is up has confirmed that a job can't write to one of its leased volumes:
-// the engine or the directory is gone, and none of the writers answers.
+// the engine or the directory is gone, and none of the writers answers. Nor can it once its failover is half done.
 func (t *tables) IsOutOfOrder(node string, j *api.Job) bool {
 	n, ok := t.nodes.get(node)
 	if !ok || j == nil || n.node.Status == api.NodeDown {
 		return false
 	}
 	return slices.ContainsFunc(t.LeasesOn(node), func(l Lease) bool {
-		isGone := n.node.EngineLost() || n.node.Volume(l.Volume) == nil
-		if !isGone || t.FailoverJob(node, l.Volume) != j {
+		if t.FailoverJob(node, l.Volume) != j {
 			return false
 		}
-		return !slices.ContainsFunc(t.liveAllocations(n.handle), func(a allocation) bool {
+		if l.State == LeaseExpired && t.isLeftBehind(l, j) {
+			return true
+		}
+		isGone := n.node.EngineLost() || n.node.Volume(l.Volume) == nil
+		return isGone && !slices.ContainsFunc(t.liveAllocations(n.handle), func(a allocation) bool {
 			return a.phase == api.PhaseRunning && !a.silent() && t.taskOf(&a).Uses(l.Volume)
 		})
 	})
 }
 
-// isFencedInPlace reports whether a volume may be restored elsewhere although its node is up.
-func (t *tables) isFencedInPlace(node, volume string) bool {
+// isLeftBehind reports whether a volume must be on one node with another of its job, and isn't.
+func (t *tables) isLeftBehind(l Lease, j *api.Job) bool {
+	for _, b := range t.volumes.bindingsOnNode(l.NodeID, l.Volume) {
+		hasLeft := func(o api.VolumeBinding) bool {
+			isTied := !b.Use.Unused && !o.Use.Unused && (j.Together || o.Instance() == b.Instance())
+			return isTied && o.NodeID != l.NodeID && o.NodeID != ""
+		}
+		if b.Job == j.Name && slices.ContainsFunc(t.volumes.bindingsOfJob(b.Job, ""), hasLeft) {
+			return true
+		}
+	}
+	return false
+}
+
+// IsFencedInPlace reports whether a volume may be restored elsewhere although its node is up.
+func (t *tables) IsFencedInPlace(node, volume string) bool {
 	return t.Lease(node, volume).State == LeaseExpired && t.IsOutOfOrder(node, t.FailoverJob(node, volume))
 }
 

@@ -30,7 +30,7 @@ func (c *RestoreVolume) apply(s *state, _ string) Result {
 		Backup: new(c.Backup), FromName: s.VolumeData(c.From, c.Volume.Name).NodeName}, r)
 	// The user says that the old machine is off, so mark its node as down now. After a restore of the cluster, a lost
 	// node would look ready for minutes.
-	if c.Backup.Off && !s.isFencedInPlace(c.From, c.Volume.Name) {
+	if c.Backup.Off && !s.IsFencedInPlace(c.From, c.Volume.Name) {
 		s.nodesDown(&NodesDown{Nodes: []string{c.From}, Reason: reason.MachineOff.New()})
 	}
 	return s.done()
@@ -158,7 +158,7 @@ func (t *tables) CheckDisplaced(m *api.VolumeMove) error {
 	from, ok := t.nodes.get(m.From)
 	down := !ok || from.node.Status == api.NodeDown
 	switch {
-	case m.Backup.Off && t.isFencedInPlace(m.From, m.Volume.Name):
+	case m.Backup.Off && t.IsFencedInPlace(m.From, m.Volume.Name):
 		return nil
 	case m.Backup.Off && !down:
 		return api.Errorf(api.CodeConflict, "node %s is back, so its data is not lost", m.FromName)

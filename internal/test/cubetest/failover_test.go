@@ -99,6 +99,9 @@ func TestFailoverKeepsToItsLimits(t *testing.T) {
 func TestFailoverFromADeadDisk(t *testing.T) {
 	tier.Slow(t)
 	withNight(t, 1, func(n *night) {
+		n.run(`failover { max_loss = "3m" }
+			volume "unfilled" { destination = "/unfilled" }`)
+		n.pause(200) // A volume that has been empty for longer than max_loss holds nothing up.
 		first := n.home()
 		n.programs.mu.Lock()
 		n.destroy(rowsBelow(first.DataDir()))

@@ -44,8 +44,9 @@ func (s *Service) ReleaseVolume(ctx context.Context, name string, on api.VolumeL
 	if err := s.replica.Snapshot().CheckNotHeld(); err != nil {
 		return nil, err
 	}
-	works := s.dispatcher.Reaches(s.replica.Snapshot().Node(v.NodeID))
-	if works && v.State == api.CopyCurrent && !v.IsConfigured() {
+	state := s.replica.Snapshot()
+	works := s.dispatcher.Reaches(state.Node(v.NodeID))
+	if works && v.State == api.CopyCurrent && !v.IsConfigured() && !state.IsFencedInPlace(v.NodeID, name) {
 		return nil, api.Errorf(api.CodeConflict, "volume %s on node %s is not lost. To give it to another job, use 'cube volume handover'. To start empty, stop its job and use 'cube volume delete'", name, v.NodeName)
 	}
 	if !works && len(v.Bindings) == 0 { // Only the node has anything to change.
