@@ -8,6 +8,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -183,7 +184,7 @@ func (c *Client) Run(ctx context.Context) (err error) {
 		return err
 	}
 	close(c.started)
-	c.leases.Open()
+	heard := time.Now().Add(-c.leases.Open())
 	c.node.Detect(ctx)
 	c.loop.Restore(c.saved)
 	c.saved = nil
@@ -196,7 +197,7 @@ func (c *Client) Run(ctx context.Context) (err error) {
 	var watching sync.WaitGroup
 	watching.Go(func() { c.node.Watch(ctx, c.upkeep, c.link.RegisterIfChanged) })
 	c.startFeatures(ctx, &watching)
-	c.link.Run(ctx)
+	c.link.Run(ctx, heard)
 	watching.Wait()
 	return nil
 }

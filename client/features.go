@@ -72,7 +72,7 @@ func (c *Client) buildFeatures() {
 
 	c.pauses = pause.New(pause.Config{Runner: c.runner, Drivers: c.drivers, Log: c.log, Guard: cfg.GuardPause})
 	c.leases = lease.New(lease.Config{Host: cfg.Leases, Dir: lease.Dir(cfg.DataDir), Runner: c.runner, Log: c.log,
-		Servers: c.knownServers, Changed: c.FingerprintSoon})
+		Servers: c.knownServers, Connected: c.link.HasLeader, Changed: c.FingerprintSoon})
 	c.storage = storage.New(storage.Config{Runner: c.runner, Node: c.node, NodeName: cfg.Name, Log: c.log,
 		Volumes: cfg.Volumes, HostPaths: cfg.HostPaths, Restic: cfg.Restic, Register: c.link.RegisterIfChanged,
 		Redactor: c.secrets.Redactor, PauseWriters: c.pauses.PauseWriters, Rehearsals: c.rehearsalsDir()})

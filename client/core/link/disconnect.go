@@ -9,14 +9,21 @@ import (
 
 // A node counts as disconnected while it can't reach a server that has a leader. If a task sets stop_on_client_after,
 // its instances are stopped once the node has been disconnected for that long, because the servers may have replaced
-// them by then.
+// them by then. If the agent or Docker can't do that, the lease process kills them.
+
+// HasLeader reports whether the node is connected to a server that has a leader.
+func (l *Link) HasLeader() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.conn != nil && l.disconnectedSince.IsZero()
+}
 
 // startDisconnected marks the node as disconnected when the agent starts. If the node was already disconnected before
 // the restart, the original disconnect time is kept.
-func (l *Link) startDisconnected(now time.Time) {
+func (l *Link) startDisconnected(heard time.Time) {
 	since := l.ClusterState().DisconnectedSince
-	if since.IsZero() || since.After(now) {
-		since = now
+	if since.IsZero() || since.After(heard) {
+		since = heard
 	}
 	l.disconnected(since)
 }

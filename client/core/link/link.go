@@ -68,10 +68,11 @@ func New(cfg Config, cluster state.Cluster) *Link {
 		registerSoon: make(chan struct{}, 1), loggedErrors: map[string]string{}}
 }
 
-// Run keeps the client connected to a server until ctx is done.
-func (l *Link) Run(ctx context.Context) {
+// Run keeps the client connected to a server until ctx is done. heard is the latest time at which the servers may have
+// counted on the node.
+func (l *Link) Run(ctx context.Context, heard time.Time) {
 	lastTried := ""
-	l.startDisconnected(time.Now())
+	l.startDisconnected(heard)
 	for failures := 0; ctx.Err() == nil; failures++ {
 		var gossipChanged <-chan struct{}
 		if f := l.cfg.ServersChanged; f != nil {

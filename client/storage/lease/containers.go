@@ -47,6 +47,13 @@ func (c *containers) Thaw(volume string) {
 // Kill implements Writers.
 func (c *containers) Kill(volume string) { send(c.find(volume, "rw"), syscall.SIGKILL) }
 
+// KillContainer implements Writers.
+func (c *containers) KillContainer(id string) {
+	for _, p := range containerProcesses()[id] {
+		_ = syscall.Kill(p.PID, syscall.SIGKILL) // It may have exited.
+	}
+}
+
 func send(to []procfs.ProcStat, s syscall.Signal) {
 	for _, p := range to {
 		_ = syscall.Kill(p.PID, s) // It may have exited.

@@ -1,4 +1,5 @@
-// Package lease keeps the writers of a volume from running while another node may have taken the volume over.
+// Package lease keeps the writers of a volume from running while another node may have taken the volume over. It does
+// the same for the instances of a task with stop_on_client_after.
 //
 // A Keeper renews the leases with the servers, and freezes the writers. It runs in a process of its own, so it needs
 // neither the agent, nor Docker, nor the disk. The agent's Manager keeps that process running, and the runner away
@@ -37,6 +38,7 @@ type Writers interface {
 	Thaw(volume string)
 	// Kill ends the writers without letting them run.
 	Kill(volume string)
+	KillContainer(id string)
 }
 
 // KeeperConfig holds what a Keeper needs.
@@ -56,6 +58,16 @@ type Status struct {
 	// Until has the uptime at which each lease ends. The process that takes over needs it to go on without a freeze.
 	Until  map[string]time.Duration `json:",omitempty"`
 	Frozen []string                 `json:",omitempty"` // sorted
+	// Silent is how long ago the servers have last counted on the node, for all that it knows.
+	Silent time.Duration `json:",omitempty"`
+}
+
+// News is what the agent tells a Keeper.
+type News struct {
+	Servers   []string // their addresses
+	Connected bool     // the agent has a server with a leader
+	// Limits has, by container, the Status.Silent at which it must be gone. nil keeps the earlier ones.
+	Limits map[string]time.Duration
 }
 
 // Keeper is safe for concurrent use.
@@ -67,7 +79,9 @@ type Keeper struct {
 	latest  lease.Grant
 	hints   []string // addresses of servers, from the agent
 	volumes map[string]*volume
-	saved   savedState // what is on the disk
+	node    volume                   // the lease of the node itself, which is granted unless it counts as down
+	limits  map[string]time.Duration // see News
+	saved   savedState               // what is on the disk
 }
 
 // volume is the state of one lease.
@@ -88,6 +102,7 @@ func NewKeeper(cfg KeeperConfig, before Status) *Keeper {
 	if k.saved.Member != k.member() { // The node has a new identity, or has followed its server into another cluster.
 		k.saved = savedState{}
 	}
+	k.node = volume{sent: map[string]time.Duration{}, inherited: cfg.Uptime() - before.Silent + api.LeaseTerm}
 	k.latest = lease.Grant{Version: k.saved.Version, Voters: k.saved.Voters, Addresses: k.saved.Addresses}
 	for _, name := range k.saved.Enforced {
 		// The writers may have been frozen since that status. Thawing those that aren't does no harm.
@@ -109,15 +124,22 @@ func (k *Keeper) Run(ctx context.Context) {
 	}
 }
 
-// Exchange takes the addresses at which the agent knows servers, and returns the status.
-func (k *Keeper) Exchange(servers []string) Status {
+// Exchange takes in the agent's news, and returns the status.
+func (k *Keeper) Exchange(news News) Status {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if len(servers) > 0 && !slices.Equal(k.hints, servers) {
-		k.hints = servers
+	if len(news.Servers) > 0 && !slices.Equal(k.hints, news.Servers) {
+		k.hints = news.Servers
 		k.changed.Notify()
 	}
-	s := Status{Until: map[string]time.Duration{}}
+	k.enforceLimits() // After a suspension, the agent may not have noticed yet that its connection is dead.
+	if news.Limits != nil {
+		k.limits = news.Limits
+	}
+	if news.Connected {
+		k.node.inherited = k.cfg.Uptime() + api.LeaseTerm
+	}
+	s := Status{Until: map[string]time.Duration{}, Silent: k.silent()}
 	for _, name := range slices.Sorted(maps.Keys(k.volumes)) {
 		s.Until[name] = k.until(k.volumes[name])
 		if k.volumes[name].frozen {
@@ -139,11 +161,25 @@ func (k *Keeper) until(v *volume) time.Duration {
 	return max(v.inherited, ends[len(ends)/2])
 }
 
+// silent returns Status.Silent. The caller must hold mu.
+func (k *Keeper) silent() time.Duration { return k.cfg.Uptime() + api.LeaseTerm - k.until(&k.node) }
+
+// enforceLimits ends what the agent and Docker have failed to stop in time. The caller must hold mu.
+func (k *Keeper) enforceLimits() {
+	for id, limit := range k.limits {
+		if k.silent() >= limit {
+			k.cfg.Writers.KillContainer(id)
+			delete(k.limits, id)
+		}
+	}
+}
+
 // enforce brings the writers in line with their leases. It freezes again and again, because Docker may have started
 // another.
 func (k *Keeper) enforce() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	k.enforceLimits()
 	for name, v := range k.volumes {
 		now := k.cfg.Uptime()
 		valid := now < k.until(v)
@@ -173,6 +209,9 @@ func (k *Keeper) note(server string, sent time.Duration, g lease.Grant) {
 	if !g.Version.Before(k.latest.Version) {
 		k.latest = g
 		k.adoptVolumes()
+	}
+	if !g.Down && g.Epoch == k.latest.Epoch {
+		k.node.sent[server] = max(k.node.sent[server], sent)
 	}
 	for name, v := range k.volumes {
 		if g.Volumes[name].Grants() && g.Epoch == k.latest.Epoch {

@@ -19,10 +19,11 @@ type machine struct {
 	writer string
 }
 
-func (m *machine) Exist(string) bool { return true }
-func (m *machine) Freeze(string)     { m.writer = "frozen" }
-func (m *machine) Thaw(string)       { m.writer = "running" }
-func (m *machine) Kill(string)       { m.writer = "killed" }
+func (m *machine) Exist(string) bool    { return true }
+func (m *machine) Freeze(string)        { m.writer = "frozen" }
+func (m *machine) Thaw(string)          { m.writer = "running" }
+func (m *machine) Kill(string)          { m.writer = "killed" }
+func (m *machine) KillContainer(string) { m.writer = "killed" }
 
 func newMachine(t *testing.T) *machine {
 	credentials, err := identity.New(api.RoleClient, "n1")
@@ -97,8 +98,25 @@ func TestNextKeeperTakesOver(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(m.cfg.Dir, stateFile), []byte(saved), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	m.Keeper = NewKeeper(m.cfg, m.Exchange(nil))
+	m.Keeper = NewKeeper(m.cfg, m.Exchange(News{}))
 	m.after(19*time.Second, "running", "after an upgrade")
 	m.Keeper = NewKeeper(m.cfg, Status{})
 	m.after(0, "frozen", "after a boot")
+}
+
+func TestContainerWithALimitNeedsAnAgentOrAMajority(t *testing.T) {
+	m := newMachine(t)
+	m.Exchange(News{Limits: map[string]time.Duration{"one": time.Minute}})
+	m.after(59*time.Second, "running", "before its limit")
+	m.Exchange(News{Connected: true})
+	m.after(59*time.Second, "running", "after the agent has had a leader")
+	m.hear("a", 0, 1, "")
+	m.hear("b", 0, 1, "")
+	m.after(59*time.Second, "running", "after a majority has answered")
+	m.hear("a", 0, 1, "")
+	m.note("b", m.uptime, lease.Grant{Index: 2, Voters: m.latest.Voters, Down: true})
+	m.after(time.Second, "killed", "once the node is down for all but one server")
+	if silent := NewKeeper(m.cfg, m.Exchange(News{})).Exchange(News{}).Silent; silent != time.Minute {
+		t.Errorf("the next keeper has been silent for %s, want 1m", silent)
+	}
 }

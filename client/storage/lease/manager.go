@@ -24,7 +24,7 @@ type Host interface {
 	// Start replaces the Keeper, if there is one. See NewKeeper.
 	Start(before Status) error
 	// Exchange calls Keeper.Exchange. It fails if none runs.
-	Exchange(servers []string) (Status, error)
+	Exchange(News) (Status, error)
 	// IsCurrent reports whether a status is from a Keeper that Start would not improve on.
 	IsCurrent(Status) bool
 	Stop()
@@ -36,8 +36,10 @@ type Config struct {
 	Dir     string // the Keeper's
 	Runner  *runner.Handle
 	Servers func() []string // their addresses
-	Changed func()          // called when Fingerprint has a new result
-	Log     hclog.Logger
+	// Connected reports whether the node has a server with a leader.
+	Connected func() bool
+	Changed   func() // called when Fingerprint has a new result
+	Log       hclog.Logger
 }
 
 // Manager is the agent's side of the leases.
@@ -48,7 +50,7 @@ type Manager struct {
 	needed  signal.Broadcast
 
 	// Only methods that take the runner.Loop use the fields below, and Open, which precedes them.
-	wanted  map[api.ID]bool // the allocations of jobs with failover
+	wanted  map[api.ID]bool // the allocations with failover or stop_on_client_after
 	freezes map[string]*freeze
 	thawed  time.Time // when the latest freeze has ended
 }
@@ -98,10 +100,10 @@ func (m *Manager) freezeOf(r *runner.Loop, a *instance.Allocation) *freeze {
 	return nil
 }
 
-func (m *Manager) advance(r *runner.Loop, a *instance.Allocation, _ *instance.Policy, _ time.Time) {
-	if a.Ended() || !r.Job(a).FailsOver() {
+func (m *Manager) advance(r *runner.Loop, a *instance.Allocation, p *instance.Policy, _ time.Time) {
+	if a.Ended() || (!r.Job(a).FailsOver() && !hasLimit(a, p)) {
 		delete(m.wanted, a.ID())
-	} else if !m.wanted[a.ID()] {
+	} else if !m.wanted[a.ID()] || hasLimit(a, p) { // The Keeper must hear of a new container at once.
 		m.wanted[a.ID()] = true
 		m.needed.Notify()
 	}
@@ -111,54 +113,81 @@ func (m *Manager) advance(r *runner.Loop, a *instance.Allocation, _ *instance.Po
 	}
 }
 
-// Open finds out which volumes are frozen. It must return before the runner starts.
-func (m *Manager) Open() {
+func hasLimit(a *instance.Allocation, p *instance.Policy) bool {
+	return p != nil && p.StopDisconnected > 0 && a.Driver() == api.DefaultDriver
+}
+
+// limits returns News.Limits. They leave the agent the time to stop an instance gently.
+func limits(r *runner.Loop) map[string]time.Duration {
+	all := map[string]time.Duration{}
+	for a := range r.Allocations() {
+		p := r.Policy(a)
+		if a.Ended() || !hasLimit(a, p) {
+			continue
+		}
+		for _, part := range append(a.Hooks(), a) {
+			if id := part.Instance().Data; id != "" {
+				all[id] = p.StopDisconnected + r.Task(a).KillTimeout
+			}
+		}
+	}
+	return all
+}
+
+// Open finds out which volumes are frozen, and returns Status.Silent. It must return before the runner starts.
+func (m *Manager) Open() (silent time.Duration) {
 	if m.cfg.Host == nil {
-		return
+		return 0
 	}
 	m.status.Frozen = load(m.cfg.Dir).Enforced // until a Keeper says otherwise
 	if len(m.status.Frozen) > 0 {
-		m.poll()
+		m.poll(News{})
+	} else if status, err := m.cfg.Host.Exchange(News{}); err == nil {
+		m.status = status
 	}
 	for _, volume := range m.status.Frozen {
 		m.freezes[volume] = &freeze{ended: make(chan struct{})}
 	}
+	return m.status.Silent
 }
 
 // Run keeps a Keeper running while the node has a lease or may get one, until ctx is done.
 func (m *Manager) Run(ctx context.Context) {
 	for m.cfg.Host != nil && ctx.Err() == nil {
 		needed, frozen, wanted := m.needed.Wait(), m.status.Frozen, false
+		var news News
 		err := m.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) {
 			m.setFrozen(r, frozen)
-			wanted = len(m.wanted) > 0
+			wanted, news.Limits = len(m.wanted) > 0, limits(r)
 		})
 		if err != nil {
 			return
 		}
 		if !wanted && len(m.status.Until)+len(frozen) == 0 && len(load(m.cfg.Dir).Enforced) == 0 {
 			m.cfg.Host.Stop()
+			m.status = Status{}
 			signal.Wait(ctx, needed, time.Time{})
 			continue
 		}
-		m.poll()
+		m.poll(news)
 		if slices.Equal(frozen, m.status.Frozen) {
-			signal.Pause(ctx, pollInterval)
+			signal.Wait(ctx, needed, time.Now().Add(pollInterval))
 		}
 	}
 }
 
 // poll gets the Keeper's status. It starts another if none answers, or if the agent has been upgraded.
-func (m *Manager) poll() {
-	host, servers := m.cfg.Host, m.cfg.Servers()
-	status, err := host.Exchange(servers)
+func (m *Manager) poll(news News) {
+	host := m.cfg.Host
+	news.Servers, news.Connected = m.cfg.Servers(), m.cfg.Connected()
+	status, err := host.Exchange(news)
 	if err == nil {
 		m.status = status
 	}
 	if err != nil || !host.IsCurrent(status) {
 		err = host.Start(m.status)
 		if err == nil {
-			status, err = host.Exchange(servers)
+			status, err = host.Exchange(news)
 		}
 	}
 	var trouble api.Reason

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -98,14 +99,14 @@ func (p Process) pid() int {
 func (p Process) IsCurrent(s Status) bool { return s.Version == p.Version() }
 
 // Exchange implements Host.
-func (p Process) Exchange(servers []string) (s Status, err error) {
+func (p Process) Exchange(news News) (s Status, err error) {
 	conn, err := p.dial()
 	if err != nil {
 		return s, err
 	}
 	defer conn.Close()
 	watched := hang.Peer(conn, exchangeTimeout)
-	if err := json.NewEncoder(watched).Encode(servers); err != nil {
+	if err := json.NewEncoder(watched).Encode(news); err != nil {
 		return s, err
 	}
 	err = json.NewDecoder(watched).Decode(&s)
@@ -143,6 +144,10 @@ func (o *startOrder) serve() error {
 		return err
 	}
 	root, err := filepath.EvalSymlinks(filepath.Join(o.ClientDir, "volumes"))
+	if errors.Is(err, os.ErrNotExist) { // The first volume creates it.
+		root, err = filepath.EvalSymlinks(o.ClientDir)
+		root = filepath.Join(root, "volumes")
+	}
 	if err != nil {
 		return err
 	}
@@ -181,11 +186,11 @@ func (o *startOrder) listen() (net.Listener, error) {
 
 func (o *startOrder) answer(conn net.Conn, k *Keeper) {
 	defer conn.Close()
-	var servers []string
-	if conn.SetDeadline(time.Now().Add(exchangeTimeout)) != nil || json.NewDecoder(conn).Decode(&servers) != nil {
+	var news News
+	if conn.SetDeadline(time.Now().Add(exchangeTimeout)) != nil || json.NewDecoder(conn).Decode(&news) != nil {
 		return
 	}
-	s := k.Exchange(servers)
+	s := k.Exchange(news)
 	s.Version = o.Version
 	_ = json.NewEncoder(conn).Encode(s) // The agent asks again.
 }

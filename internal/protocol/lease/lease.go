@@ -47,6 +47,7 @@ type Grant struct {
 	Voters    []string // the servers' IDs
 	Addresses []string // where they can be reached
 	Volumes   map[string]Verdict
+	Down      bool // the servers may replace the node's instances
 }
 
 // Verdict is what a server says about one volume.

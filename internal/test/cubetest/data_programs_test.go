@@ -51,6 +51,7 @@ type program struct {
 	job      string
 	paused   bool
 	frozen   bool // by a lease
+	asleep   bool // its machine is suspended
 	replaced bool // another has started on a copy of its data while it was frozen
 	postgres bool
 	// left is set if its app has gone on with other data, as when the operator changes the source while the machine is
@@ -62,7 +63,7 @@ func (ps *programs) run(ctx context.Context) {
 	for signal.Pause(ctx, writeInterval) {
 		ps.mu.Lock()
 		for _, p := range ps.alive() {
-			if !p.paused && !p.frozen {
+			if !p.paused && !p.frozen && !p.asleep {
 				ps.write(p)
 			}
 		}
@@ -137,7 +138,7 @@ func (ps *programs) start(p *program, dir string) (err error) {
 		switch {
 		case other.dataset == p.dataset && other.handle == p.handle && other.place == p.place:
 			return p.dir.Close() // The agent has repeated its call.
-		case p.collides(other) && other.frozen:
+		case p.collides(other) && (other.frozen || other.asleep):
 			other.replaced = true
 		case p.collides(other):
 			ps.dataModel.checkSecondWriter(p.dataset, other.place, p.place)

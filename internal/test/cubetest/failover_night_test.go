@@ -1,6 +1,7 @@
 package cubetest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -38,6 +40,12 @@ type keeperHost struct {
 	keeper  *lease.Keeper // nil if none runs
 	stop    func()
 	freezes int // guarded by programs.mu
+
+	sleptAt atomic.Int64 // the uptime at which the machine was suspended, or 0
+}
+
+func (h *keeperHost) uptime() time.Duration {
+	return time.Duration(cmp.Or(h.sleptAt.Load(), time.Now().UnixNano()))
 }
 
 func (h *keeperHost) Start(before lease.Status) error {
@@ -49,7 +57,7 @@ func (h *keeperHost) Start(before lease.Status) error {
 	}
 	k := lease.NewKeeper(lease.KeeperConfig{Dir: lease.Dir(dir), Credentials: credentials, Writers: h,
 		Dial: h.machine.net.Host(h.machine.IP).Dial, Log: hclog.NewNullLogger(),
-		Uptime: func() time.Duration { return time.Duration(time.Now().UnixNano()) }}, before)
+		Uptime: h.uptime}, before)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { k.Run(ctx) })
@@ -69,13 +77,13 @@ func (h *keeperHost) Stop() {
 	}
 }
 
-func (h *keeperHost) Exchange(servers []string) (lease.Status, error) {
+func (h *keeperHost) Exchange(news lease.News) (lease.Status, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.keeper == nil {
 		return lease.Status{}, errors.New("no keeper runs")
 	}
-	return h.keeper.Exchange(servers), nil
+	return h.keeper.Exchange(news), nil
 }
 
 func (h *keeperHost) IsCurrent(lease.Status) bool { return true }
@@ -104,6 +112,10 @@ func (h *keeperHost) Freeze(volume string) {
 
 func (h *keeperHost) Kill(volume string) {
 	h.each(volume, func(p *program) { h.machine.Engine.Kill(p.handle.Key.Allocation, driver.Exit{Code: 137}) })
+}
+
+func (h *keeperHost) KillContainer(id string) {
+	h.programs.dataModel.fail("the lease process has killed %s, which has no stop_on_client_after", id)
 }
 
 // night is an operator who sleeps, while an app with failover runs on three servers and three machines.
@@ -204,6 +216,20 @@ func (n *night) stopAgent(m *Agent) {
 	}
 }
 
+// suspend stops a machine's network, its programs and the clock of its Keeper, which then jumps. The programs wake one
+// tick after the Keeper: what they write before that is a risk that the guide names.
+func (n *night) suspend(m *Agent, d time.Duration) {
+	h := n.keepers[m]
+	n.tell("FAULT: %s is suspended for %s", m.Name, d)
+	n.Net.Stall(m.IP, d)
+	h.sleptAt.Store(int64(h.uptime()))
+	h.each(nightVolume, func(p *program) { p.asleep = true })
+	time.Sleep(d)
+	h.sleptAt.Store(0)
+	time.Sleep(101 * time.Millisecond)
+	h.each(nightVolume, func(p *program) { p.asleep = false })
+}
+
 // cutSome cuts a random part of a machine's connections, each in one direction or in both.
 func (n *night) cutSome(m *Agent) {
 	for _, other := range n.agents() {
@@ -259,6 +285,7 @@ func (n *night) strikeAtRandom() {
 			n.tell("FAULT: the network of %s stalls", home.Name)
 			n.Net.Stall(home.IP, time.Duration(5+n.r.IntN(200))*time.Second)
 		},
+		func() { n.suspend(home, time.Duration(5+n.r.IntN(200))*time.Second) },
 		n.loseStore,
 	)()
 }

@@ -118,6 +118,18 @@ func TestFailoverFromADeadDisk(t *testing.T) {
 	})
 }
 
+func TestSuspendedMachineWakesAfterItsFailover(t *testing.T) {
+	tier.Slow(t)
+	withNight(t, 1, func(n *night) {
+		first := n.home()
+		n.suspend(first, 3*time.Minute)
+		n.pause(60)
+		if !n.serves() || n.home() == first || first.Instances() > 0 {
+			n.fail("want the app on another machine only:\n%s", n.cube("status").out)
+		}
+	})
+}
+
 func TestEachMachineDiesInTurn(t *testing.T) {
 	tier.Slow(t)
 	withNight(t, 1, func(n *night) {

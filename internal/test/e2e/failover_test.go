@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"cube/api"
+	"cube/internal/test/hello/helloimage"
 	"cube/internal/test/waittest"
 )
 
@@ -62,4 +64,27 @@ func TestFailoverFromEachMachine(t *testing.T) {
 	if homes[0] == homes[1] || homes[1] == homes[2] || homes[0] == homes[2] {
 		t.Error("a failover has displaced an old copy although another machine was free")
 	}
+}
+
+// TestStopOnClientAfterWithoutAnAgent kills only the agent. Its container must be gone before the replacement starts.
+func TestStopOnClientAfterWithoutAnAgent(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
+	f := apart(t, "127.0.9.170", "127.0.9.171", "127.0.9.172")
+	file := strings.NewReplacer(`"5m"`, `"15s"`, "disconnect {", "kill_timeout = \"2s\"\ndisconnect {").Replace(fencedTask)
+	f.does("task", "run", write(t, "one.hcl", fmt.Sprintf(file, helloimage.Tag)))
+	first, old := f.of("one")[0], f.running()[0]
+	holder := f.clients[slices.IndexFunc(f.clients, func(p *process) bool { return p.name == first.NodeName })]
+	holder.end(t, syscall.SIGKILL)
+	waittest.Eventually(t, "the replacement runs", generous, func() error {
+		running := f.running()
+		if len(running) > 1 {
+			t.Fatalf("two copies run: %+v", running)
+		}
+		if live := f.of("one"); len(running) == 0 || running[0].ID == old.ID || live[0].Phase != api.PhaseRunning {
+			return fmt.Errorf("containers: %+v", running)
+		}
+		return nil
+	})
 }

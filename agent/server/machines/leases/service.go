@@ -64,6 +64,7 @@ func (s *Service) grant(node string, r lease.Renewal) (_ lease.Grant, ok bool) {
 		return lease.Grant{}, false
 	}
 	g.Version = lease.Version{Epoch: state.Epoch(), Index: state.Index()}
+	g.Down = n.Status == api.NodeDown
 	for _, v := range n.Volumes {
 		if Possible(state, len(voters)) && state.FailoverJob(node, v.Name) != nil {
 			g.Volumes[v.Name] = lease.Offered
