@@ -43,7 +43,8 @@ One or two machines get one server, and three or more get three. Each also runs 
 machine later, name it along with the others.
 
 You can run the command again at any time. It resumes after an interruption, and leaves finished machines alone. If they
-have an older version, it asks, and then upgrades one at a time. It never resets, downgrades or removes a machine.`,
+have an older version, it asks, and then upgrades one at a time. It never downgrades or removes a machine. If one
+was removed, as by 'cube node recover', it offers to let it rejoin with its volumes.`,
 		Example: `
 $ cube install root@m1
 $ cube install root@m1 root@m2 root@m3
@@ -57,7 +58,7 @@ $ cube install root@m1 -client ada@worker1`,
 			f.StringVar(&o.packages, "package", "",
 				"`Path` of Cube's package, or of a directory with packages. Default: the directory of this program.")
 			f.BoolVar(&o.onlyPlan, "plan", false, "Only check the machines, and show the plan. So does -json.")
-			f.BoolVar(&o.yes, "yes", false, "Upgrade machines without asking.")
+			f.BoolVar(&o.yes, "yes", false, "Upgrade machines, and let removed ones rejoin, without asking.")
 			o.read.DeclareData(f)
 		},
 		Run: func(ctx context.Context, s *cli.Session, args []string) error {
@@ -90,11 +91,17 @@ func (o *installation) run(ctx context.Context, destinations []string) error {
 	if o.onlyPlan {
 		return nil
 	}
-	if in.Upgrades() {
-		if !o.yes && !o.s.IsTerminal() {
-			return errors.New("the plan upgrades machines, so nothing was changed. To go ahead, add -yes")
+	if removed := cli.Printable(strings.Join(in.Removed(), ", ")); removed != "" {
+		if err := o.confirm("resets "+removed, "Let "+removed+" rejoin?"); err != nil {
+			return err
 		}
-		if err := o.s.Confirm(o.yes, "Upgrade them, one at a time? Tasks keep running."); err != nil {
+		if err := in.Reset(ctx); err != nil {
+			return err
+		}
+		o.printPlan(in)
+	}
+	if in.Upgrades() {
+		if err := o.confirm("upgrades machines", "Upgrade them, one at a time? Tasks keep running."); err != nil {
 			return err
 		}
 	}
@@ -108,6 +115,13 @@ func (o *installation) run(ctx context.Context, destinations []string) error {
 		return fmt.Errorf("%w. To go on from here, run the same command again", err)
 	}
 	return o.finish(ctx, cluster)
+}
+
+func (o *installation) confirm(does, question string) error {
+	if !o.yes && !o.s.IsTerminal() {
+		return fmt.Errorf("the plan %s, so nothing was changed. To go ahead, add -yes", does)
+	}
+	return o.s.Confirm(o.yes, question)
 }
 
 func (o *installation) installer(destinations []string) (*install.Installer, error) {

@@ -157,7 +157,7 @@ func RemovedMachineProblem(name, address string) api.Problem {
 	return rated(api.Problem{Kind: "removed-machine", Object: api.ProblemNode, Name: name,
 		Summary: "A removed machine is running",
 		Reason:  "It connects from " + address + ", and is turned away. Its disk may have data that the cluster lacks.",
-		Hint:    "To let it rejoin with its volumes, run 'cube uninstall -force' on it, and then 'cube install' with all machines. Otherwise, switch it off."})
+		Hint:    "To let it rejoin with its volumes, run 'cube install' with all machines. Otherwise, switch it off."})
 }
 
 func hasFullDisk(s api.ServerStatus) bool { return s.LowDisk.Level == api.DiskFull }

@@ -16,7 +16,8 @@ import (
 	"cube/internal/model"
 )
 
-// Installer makes machines one cluster. Call Plan, then Apply, and always Close.
+// Installer makes machines one cluster. Call Plan, then Reset if there are Removed machines, then Apply, and always
+// Close.
 type Installer struct {
 	Session  *cli.Session
 	Machines []*Machine // the first must not be plain
@@ -47,11 +48,24 @@ func (in *Installer) Plan(ctx context.Context) error {
 			return fmt.Errorf("%s: %w", m.label(), err)
 		}
 	}
+	return in.makePlan(ctx)
+}
+
+func (in *Installer) makePlan(ctx context.Context) error {
 	if err := onEach(in.Machines, func(m *Machine) error { return m.inspect(ctx, in.Packages) }); err != nil {
 		return err
 	}
 	if err := checkMachines(in.Machines); err != nil {
 		return err
+	}
+	if removed := in.findRemoved(ctx); len(removed) > 0 {
+		for _, m := range in.Machines {
+			m.Steps = []Step{}
+			if slices.Contains(removed, m) {
+				m.Steps = []Step{Reset}
+			}
+		}
+		return nil
 	}
 	if err := in.takeCensus(ctx); err != nil {
 		return err

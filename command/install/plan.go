@@ -17,6 +17,7 @@ type Step string
 
 // The steps, in the order in which they happen.
 const (
+	Reset         Step = "reset" // it was removed from the cluster; the other steps are planned after this one
 	InstallDocker Step = "install-docker"
 	InstallRestic Step = "install-restic"
 	InstallCube   Step = "install-cube"
@@ -219,6 +220,8 @@ func (m *Machine) Describe(build Build) (label, text string) {
 
 func (m *Machine) describeStep(step Step, build Build) string {
 	switch step {
+	case Reset:
+		return "it was removed: drop its old identity and instances, keep its volumes, and let it rejoin"
 	case Start:
 		return "start its agent"
 	case NewCluster:

@@ -70,6 +70,7 @@ func TestInstall(t *testing.T) {
 	in.addSecondWithSudo()
 	in.addThird()
 	in.refuseForeignCluster()
+	in.rejoin()
 	in.upgrade(newer)
 
 	if said := in.laptop.run("cat ~/ssh.log") + in.m2.sh(t, "journalctl -t sudo"); strings.Contains(said, "cube1-") {
@@ -264,6 +265,16 @@ func (in *installing) refuseForeignCluster() {
 	in.m4.sh(in.t, "cube uninstall -yes")
 	in.expect(0, installOne+" -client root@10.77.0.4", "join as a plain client", "3 servers and 4 nodes")
 	in.expect(0, "cube node status -t '{{.Edge}}' m4", "<nil>")
+}
+
+// rejoin gives up a server, which then comes back. It is named first, so its own view must not decide.
+func (in *installing) rejoin() {
+	in.m3.sh(in.t, "systemctl stop cube")
+	in.expect(0, "until cube node status | grep -q ' m3 .* down '; do sleep 1; done; cube node recover -machine-is-off m3 m3")
+	in.m3.sh(in.t, "systemctl start cube || true") // A server that learns of its removal may exit.
+	const command = "cube install root@10.77.0.3 root@10.77.0.1 root@10.77.0.2"
+	in.expect(1, command, "it was removed", "add -yes")
+	in.expect(0, command+" -yes", "join as a server", "3 servers and 4 nodes")
 }
 
 func (in *installing) upgrade(newer string) {
