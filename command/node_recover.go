@@ -79,19 +79,19 @@ func (r *machineRecovery) run(ctx context.Context, s *cli.Session, c api.Cluster
 			return err
 		}
 	}
-	var failures []error
+	code := cli.ExitOK
 	for _, name := range args { // One that needs a decision doesn't hold up the others.
 		r.machine = machine{}
 		err := r.recoverMachine(ctx, name)
 		wasOnlyServer := rebuilt && api.CodeOf(err) == api.CodeNotFound
 		if err != nil && !wasOnlyServer {
-			failures = append(failures, err)
+			code = max(code, s.Report(cli.Failed(err, "recovering %q", name)))
 		}
 	}
-	if len(failures) == 1 {
-		return failures[0]
+	if code != cli.ExitOK {
+		return cli.ExitCode(code)
 	}
-	return errors.Join(failures...)
+	return nil
 }
 
 func (r *machineRecovery) recoverMachine(ctx context.Context, name string) error {

@@ -35,7 +35,7 @@ func serverLossLines(l api.ServerLoss, noneLeft string) []string {
 	restore := noneLeft + ", so nothing restarts or recovers until you restore the cluster: see 'cube operator backup restore -h'."
 	switch l {
 	case api.ServersMinority:
-		return []string{"The servers lose their majority, so nothing restarts or recovers until you rebuild the cluster: see 'cube operator raft recover -h'."}
+		return []string{"The servers lose their majority, so nothing restarts or recovers until you rebuild the cluster: see 'cube node recover -h'."}
 	case api.ServersRestore:
 		return []string{restore}
 	case api.ServersAtRisk:

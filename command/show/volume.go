@@ -191,6 +191,8 @@ func VolumeSource(v *api.VolumeView) string {
 		return ""
 	case v.IsConfigured():
 		return "configuration"
+	case v.Made.By == "" && v.Restore != "":
+		return "restored"
 	}
 	return "created by " + cmp.Or(v.Made.By, "unknown")
 }
