@@ -70,6 +70,9 @@ type Simulation struct {
 	// Servers is set if the failed nodes take the servers' majority along. Nothing would move then, and the other
 	// fields describe the rebuilt cluster.
 	Servers ServerLoss `json:",omitempty"`
+	// Failover has the jobs with that key whose volumes are on the failed nodes. Those that lack nothing count as
+	// moved.
+	Failover []FailoverForecast `json:",omitempty"`
 	// Data lists the volumes that would be lost if the failed nodes never came back.
 	Data []VolumeData `json:",omitempty"`
 	// Jobs lists the affected jobs. Jobs with missing instances come first, and ties are broken by name.

@@ -200,7 +200,7 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 			Announce: s.Notify.Announce, DataDir: c.DataDir, Dev: c.Dev})
 	s.Ingress.TakeProblemsFrom(s.Status.ProblemsByJob)
 	s.Jobs.TakeProblemsFrom(s.Status.ProblemsByJob, s.Status.OwnProblems)
-	s.Jobs.TakeFailoverNeedsFrom(s.Recovery.Missing)
+	s.Jobs.TakeFailoverFrom(s.Recovery)
 	s.Jobs.TakeServerLossFrom(s.Status.ServerLoss)
 }
 

@@ -17,6 +17,8 @@ func PlainSimulation(s *api.Simulation) {
 	if s.Servers != "" {
 		s.Notes = append(s.Notes, "Once the cluster is rebuilt, "+lowerFirst(s.Summary))
 		s.Summary = "Nothing would move: the cluster would have no leader"
+	} else {
+		s.Notes = failoverLines(s.Failover)
 	}
 	if s.Waiting > 0 {
 		s.Notes = append(s.Notes, "Already waiting for capacity: "+count(s.Waiting, "instance"))

@@ -34,7 +34,7 @@ func Outages(s State, jobs iter.Seq[*api.Job], simulations int, o scheduler.Opti
 	o.MaxPlacements, o.Cache = 0, &scheduler.Cache{}
 	for _, node := range slices.Sorted(maps.Keys(found))[:min(len(found), simulations)] {
 		d := base.fork()
-		d.State = recovered{s, node}
+		d.State = recovered{s, func(from, _ string) bool { return from == node }}
 		findStuck(d, node, found[node], o)
 	}
 	return found
@@ -143,22 +143,22 @@ func settle(s State, node string, o api.Outage, p *model.JobPlan) (_ api.LossOut
 	return o.Outcome, api.Filter{}
 }
 
-// recovered is a state in which nothing is tied to a node anymore, as after 'cube node recover'.
+// recovered is a state in which some jobs are no longer tied to a node, as after 'cube node recover' or a failover.
 type recovered struct {
 	State
-	node string
+	isFree func(node, job string) bool
 }
 
 // VolumeBindings implements scheduler.State.
 func (r recovered) VolumeBindings(owner, volume string) iter.Seq[api.VolumeBinding] {
 	all := slices.Collect(r.State.VolumeBindings(owner, volume))
-	return slices.Values(slices.DeleteFunc(all, func(b api.VolumeBinding) bool { return b.NodeID == r.node }))
+	return slices.Values(slices.DeleteFunc(all, func(b api.VolumeBinding) bool { return r.isFree(b.NodeID, b.Job) }))
 }
 
 // OwnVolume implements scheduler.State.
 func (r recovered) OwnVolume(name string) api.Volume {
 	v := r.State.OwnVolume(name)
-	if home := v.Home(); home != nil && home.NodeID == r.node {
+	if home := v.Home(); home != nil && r.isFree(home.NodeID, r.VolumeData(home.NodeID, name).Job) {
 		return api.Volume{}
 	}
 	return v
@@ -167,11 +167,11 @@ func (r recovered) OwnVolume(name string) api.Volume {
 // HostBindings implements scheduler.State.
 func (r recovered) HostBindings(j *api.Job, t *api.Task, slot uint32) []api.HostBinding {
 	return slices.DeleteFunc(slices.Clone(r.State.HostBindings(j, t, slot)),
-		func(b api.HostBinding) bool { return b.NodeID == r.node })
+		func(b api.HostBinding) bool { return r.isFree(b.NodeID, b.Job) })
 }
 
 // WriteLocks implements scheduler.State.
 func (r recovered) WriteLocks() []api.WriteLock {
 	return slices.DeleteFunc(slices.Clone(r.State.WriteLocks()),
-		func(l api.WriteLock) bool { return l.NodeID == r.node })
+		func(l api.WriteLock) bool { return r.isFree(l.NodeID, l.Job) })
 }

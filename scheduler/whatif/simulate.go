@@ -23,12 +23,14 @@ const (
 	maxPreemptRounds = api.MaxPriority / preempt.Gap
 )
 
-// Step is one hypothetical change in a simulation. Exactly one field must be set.
+// Step is one hypothetical change in a simulation. Exactly one of its first four fields must be set.
 type Step struct {
 	Down, Drain string // ID of the node to take down or drain
 	// Run lists jobs to register together. They must be canonicalized and valid. Simulate does not modify them.
 	Run   []*api.Job
 	Scale *api.ScaleAssumption
+	// FailsOver has the jobs whose volumes the leader would recover from the node that is Down.
+	FailsOver []string
 }
 
 // Simulate predicts the effect of the steps on the cluster. It returns an error if a step is impossible, such as
@@ -38,6 +40,12 @@ type Step struct {
 // every instance due for replacement has stopped. That pass also includes jobs that lose instances, jobs with pending
 // evaluations and, if any capacity is freed, jobs blocked on resources.
 func Simulate(s State, steps []Step, o scheduler.Options) (*api.Simulation, error) {
+	if slices.ContainsFunc(steps, func(s Step) bool { return len(s.FailsOver) > 0 }) {
+		s = recovered{s, func(node, job string) bool {
+			frees := func(s Step) bool { return s.Down == node && slices.Contains(s.FailsOver, job) }
+			return slices.ContainsFunc(steps, frees)
+		}}
+	}
 	m := newSimulation(newDraft(s))
 	before := slices.Clone(m.held)
 	for i := range steps {

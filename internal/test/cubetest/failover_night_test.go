@@ -21,6 +21,7 @@ import (
 	"cube/client"
 	"cube/client/driver"
 	"cube/client/storage/lease"
+	"cube/internal/lib/signal"
 	"cube/internal/protocol/identity"
 )
 
@@ -224,9 +225,9 @@ func (n *night) suspend(m *Agent, d time.Duration) {
 	n.Net.Stall(m.IP, d)
 	h.sleptAt.Store(int64(h.uptime()))
 	h.each(nightVolume, func(p *program) { p.asleep = true })
-	time.Sleep(d)
+	signal.Pause(context.Background(), d)
 	h.sleptAt.Store(0)
-	time.Sleep(101 * time.Millisecond)
+	signal.Pause(context.Background(), 101*time.Millisecond)
 	h.each(nightVolume, func(p *program) { p.asleep = false })
 }
 

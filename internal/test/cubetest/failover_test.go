@@ -13,6 +13,7 @@ func TestFailoverNeedsNobody(t *testing.T) {
 	withNight(t, 1, func(n *night) {
 		n.expect(0, "cluster status", "shop comes back by itself after 2m and the restore")
 		first, before := n.home(), len(n.pager.chat.aboutProblems())
+		n.expect(0, "sim node-down "+first.Name, "Everything would fit: 1 instance moved", "shop comes back by itself")
 		n.isolate(first)
 		n.pause(25)
 		if n.serves() {

@@ -127,7 +127,7 @@ func (s *Service) checkCluster(ctx context.Context, a *admission) error {
 		return err
 	}
 	a.warnings = append(a.warnings, volumebackup.NoStoreWarnings(snapshot, a.jobs)...)
-	a.warnings = append(a.warnings, wording.FailoverWarnings(a.jobs, s.failoverNeeds(snapshot))...)
+	a.warnings = append(a.warnings, wording.FailoverWarnings(a.jobs, s.failover.Missing(snapshot))...)
 	if err := s.ingress.CheckCertificates(a.jobs); err != nil {
 		return err
 	}

@@ -178,10 +178,18 @@ func (s *Service) Simulate(ctx context.Context, r api.SimulationRequest,
 				return nil, err
 			}
 		}
+		failover := s.assumeFailovers(snapshot, steps)
 		found, err := whatif.Simulate(snapshot, steps, o)
 		if err != nil {
 			return nil, err
 		}
+		found.Failover = slices.DeleteFunc(failover, func(f api.FailoverForecast) bool {
+			lacksRoom := func(j api.JobOutcome) bool {
+				isMissing := func(t api.TaskOutcome) bool { return t.Missing > 0 }
+				return j.Name == f.Job && slices.ContainsFunc(j.Tasks, isMissing)
+			}
+			return f.Lacks == "" && slices.ContainsFunc(found.Jobs, lacksRoom)
+		})
 		failed = failedNodes(snapshot, steps)
 		found.Data = s.lostData(api.PermissionsFrom(ctx), snapshot, failed)
 		return found, nil
@@ -199,6 +207,35 @@ func (s *Service) Simulate(ctx context.Context, r api.SimulationRequest,
 	}
 	wording.PlainSimulation(out)
 	return out, api.ReadMeta{Index: max(1, out.Index), Stale: q.Stale}, nil
+}
+
+// assumeFailovers sets Step.FailsOver, and returns the forecasts that it follows from.
+func (s *Service) assumeFailovers(snapshot *fsm.Snapshot, steps []whatif.Step) (all []api.FailoverForecast) {
+	for i := range steps {
+		step := &steps[i]
+		step.FailsOver = nil
+		n := snapshot.Node(step.Down)
+		if n == nil {
+			continue
+		}
+		var jobs []*api.Job
+		for _, v := range n.Volumes {
+			if j := snapshot.FailoverJob(n.ID, v.Name); j != nil && !slices.Contains(jobs, j) {
+				jobs = append(jobs, j)
+			}
+		}
+		for _, j := range jobs {
+			f := s.failover.Forecast(snapshot, n.ID, j, s.replica.Time())
+			if f == nil {
+				continue
+			}
+			all = append(all, *f)
+			if f.Lacks == "" {
+				step.FailsOver = append(step.FailsOver, j.Name)
+			}
+		}
+	}
+	return all
 }
 
 func failedNodes(snapshot *fsm.Snapshot, steps []whatif.Step) (failed []*api.Node) {

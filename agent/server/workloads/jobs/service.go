@@ -4,6 +4,7 @@ package jobs
 
 import (
 	"context"
+	"time"
 
 	"cube/agent/server/core/audit"
 	"cube/agent/server/core/dispatcher"
@@ -44,7 +45,7 @@ type Service struct {
 
 	problemsByJob ProblemSource
 	ownProblems   ProblemSource
-	failoverNeeds func(*fsm.Snapshot) string
+	failover      FailoverSource
 	serverLoss    ServerLossSource
 	memory        int64 // the machine's
 }
@@ -61,8 +62,14 @@ type ServerLossSource func(context.Context, []*api.Node) api.ServerLoss
 // TakeServerLossFrom is like TakeProblemsFrom.
 func (s *Service) TakeServerLossFrom(source ServerLossSource) { s.serverLoss = source }
 
-// TakeFailoverNeedsFrom is like TakeProblemsFrom. The source returns what the cluster lacks for a failover, or "".
-func (s *Service) TakeFailoverNeedsFrom(source func(*fsm.Snapshot) string) { s.failoverNeeds = source }
+// FailoverSource is recovery.Service.
+type FailoverSource interface {
+	Missing(*fsm.Snapshot) string
+	Forecast(s *fsm.Snapshot, node string, j *api.Job, now time.Time) *api.FailoverForecast
+}
+
+// TakeFailoverFrom is like TakeProblemsFrom.
+func (s *Service) TakeFailoverFrom(source FailoverSource) { s.failover = source }
 
 // New returns the service.
 func New(r *replica.Replica, keyring *keyring.Service, audit *audit.Service, dispatcher *dispatcher.Service,
