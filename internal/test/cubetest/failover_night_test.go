@@ -291,6 +291,30 @@ func (n *night) strikeAtRandom() {
 	)()
 }
 
+// leaveWorkUnfinished starts a change that should lose nothing, and doesn't wait for it. It returns the commands with
+// which the operator tidies up in the morning.
+func (n *night) leaveWorkUnfinished() (tidy []string) {
+	home, other := n.home(), pick(n.r, n.Clients...)
+	deploy := func(rest string) string { return n.runText(writingTask("shop", "backup {}", rest)) }
+	drain := func(flag string) {
+		n.enter("node drain -detach " + flag + " " + home.Name)
+		tidy = []string{"node drain -cancel " + home.Name, "node eligibility -enable " + home.Name}
+	}
+	pick(n.r,
+		func() { n.enter("volume move -detach -to " + other.Name + " " + nightVolume) },
+		func() { n.enter(deploy(fmt.Sprintf("failover { max_loss = \"%dm\" }", 50+n.r.IntN(10))) + " -detach") },
+		func() {
+			n.enter(deploy("") + " -detach")
+			tidy = []string{deploy("failover {}")}
+		},
+		func() { n.enter("task restart -detach shop") },
+		func() { drain("-force") },
+		func() { drain("-reboot") },
+	)()
+	n.pause(pick(n.r, 0, 0, 1, 3, 10))
+	return tidy
+}
+
 // play goes through some troubles, each of which ends by itself.
 func (n *night) play(troubles int) {
 	for range troubles {
@@ -301,12 +325,19 @@ func (n *night) play(troubles int) {
 			n.loseOneAgent(pick(n.r, n.agents()...))
 			continue
 		}
+		var tidy []string
+		if n.r.IntN(2) == 0 {
+			tidy = n.leaveWorkUnfinished()
+		}
 		for range 1 + n.r.IntN(3) {
 			n.strikeAtRandom()
 			n.pause(pick(n.r, 1, 15, 30, 110, 125, 135, 200))
 		}
 		n.heal()
 		n.pause(200) // A stall may last that long.
+		for _, line := range tidy {
+			n.enter(line)
+		}
 		n.awaitService(5 * time.Minute)
 		n.checkAnnouncedLosses()
 		n.dropOldCopies()
