@@ -42,7 +42,7 @@ func someCluster() *api.ClusterStatus {
 			{Name: "n3", Outcome: api.LossHarmless, Lines: []string{"No task stops."}},
 			{Name: "s1", Outcome: api.LossCommand, Lines: []string{
 				"The servers lose their majority, so nothing restarts or recovers until you rebuild the cluster: " +
-					"see 'cube operator raft recover -h'."}},
+					"see 'cube node recover -h'."}},
 		}},
 	}
 }

@@ -49,7 +49,8 @@ that Cube can't restore by itself, the other instances' volumes are still restor
 code is 2. To restore one volume and leave the rest, use 'cube volume restore'.
 
 If all servers but one are lost, run the command as root on that one, name the others, and give -machine-is-off for
-each. That server first goes on alone, and loses the changes that had not reached it.
+each. That server first goes on alone, and loses the changes that had not reached it. If several are left, but no
+majority, see 'cube operator raft recover -h'.
 
 If you press Ctrl-C, the leader goes on. Run the command again to remove the machine. In a script, give -machine-is-off, and
 -accept-loss for each volume.`,

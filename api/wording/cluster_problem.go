@@ -185,7 +185,7 @@ func NoLeaderProblem(c *api.ClusterStatus) api.Problem {
 		if c.Leases > 0 {
 			p.Impact += " The jobs with failover are frozen."
 		}
-		p.Hint += " Start the missing servers. If they are lost, see 'cube operator raft recover -h'."
+		p.Hint += " Start the missing servers. If they are lost, see 'cube node recover -h'."
 	} else if i := slices.IndexFunc(c.Servers, hasFullDisk); i >= 0 {
 		p.Reason = "A server needs room to lead, and on " + c.Servers[i].Name + ", " + LowDisk(c.Servers[i].LowDisk) + "."
 		p.Hint += " Free up space, and the server goes on by itself."
