@@ -58,6 +58,8 @@ type Status struct {
 	// Until has the uptime at which each lease ends. The process that takes over needs it to go on without a freeze.
 	Until  map[string]time.Duration `json:",omitempty"`
 	Frozen []string                 `json:",omitempty"` // sorted
+	// Waiting has those of Frozen that would go on with a lease. The others have been replaced.
+	Waiting []string `json:",omitempty"`
 	// Silent is how long ago the servers have last counted on the node, for all that it knows.
 	Silent time.Duration `json:",omitempty"`
 }
@@ -144,6 +146,9 @@ func (k *Keeper) Exchange(news News) Status {
 		s.Until[name] = k.until(k.volumes[name])
 		if k.volumes[name].frozen {
 			s.Frozen = append(s.Frozen, name)
+			if k.latest.Volumes[name] != lease.Replaced {
+				s.Waiting = append(s.Waiting, name)
+			}
 		}
 	}
 	return s

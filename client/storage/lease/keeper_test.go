@@ -85,6 +85,9 @@ func TestOnlyTheLatestStateEndsALease(t *testing.T) {
 	m.hear("b", 0, 4, lease.Granted)
 	m.hear("c", 0, 4, lease.Granted)
 	m.after(0, "killed", "once its volume has another home")
+	if s := m.Exchange(News{}); len(s.Frozen) != 1 || len(s.Waiting) > 0 {
+		t.Errorf("want the volume frozen, but not waiting for a lease, got %+v", s)
+	}
 }
 
 func TestNextKeeperTakesOver(t *testing.T) {

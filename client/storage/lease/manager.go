@@ -195,8 +195,8 @@ func (m *Manager) poll(news News) {
 		trouble = reason.LeaseProcess.New(err)
 	} else {
 		m.status = status
-		if len(status.Frozen) > 0 {
-			trouble = reason.WritersFrozen.New(strings.Join(status.Frozen, ", "))
+		if len(status.Waiting) > 0 {
+			trouble = reason.WritersFrozen.New(strings.Join(status.Waiting, ", "))
 		}
 	}
 	if old, _ := m.trouble.Swap(trouble).(api.Reason); old != trouble {
