@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"cube/agent/server"
 	"cube/agent/server/network/ingress"
 	"cube/agent/server/operations/status"
 	"cube/api"
@@ -14,7 +15,7 @@ import (
 // serverMetrics adds this server's metrics. On the leader, it also adds the cluster's metrics. It omits anything
 // that the caller in ctx can't see.
 func (e *Exporter) serverMetrics(ctx context.Context, s *scrape) error {
-	ownServerMetrics(s, e.server.Status.Metrics())
+	ownServerMetrics(s, e.server)
 	s.include(e.timings.raft...)
 	certificateMetrics(s, e.server.Ingress.CertificateMetrics())
 	backupMetrics(s, e.server.Backups.BackupStatus(ctx))
@@ -31,29 +32,35 @@ func (e *Exporter) serverMetrics(ctx context.Context, s *scrape) error {
 	return err
 }
 
-func ownServerMetrics(s *scrape, m status.Metrics) {
-	s.gauge("cube_raft_applied_index", "Index of the last applied log entry.", float64(m.AppliedIndex))
-	s.gauge("cube_raft_commit_index", "Index of the last committed log entry.", float64(m.CommitIndex))
-	s.gauge("cube_raft_last_index", "Index of the last stored log entry.", float64(m.LastIndex))
-	s.gauge("cube_raft_term", "Current Raft term.", float64(m.Term))
-	s.gauge("cube_raft_servers", "Number of servers in the Raft configuration.", float64(m.Servers))
-	s.gauge("cube_server_leading", "1 if this server is the leader, otherwise 0.", boolValue(m.Leading))
+// ownServerMetrics adds what describes one server. Its counters reset when it restarts.
+func ownServerMetrics(s *scrape, own *server.Server) {
+	_, leading, leaderKnown := own.Replica.LeaderInfo()
+	raft, state, plans := own.Replica.Raft(), own.Replica.Stats(), own.Scheduling.Stats()
+	reports, entries := own.Dispatcher.ReportCounts()
+	imageBytes, imageLimit := own.Images.StoreSize()
+	s.gauge("cube_raft_applied_index", "Index of the last applied log entry.", float64(raft.AppliedIndex()))
+	s.gauge("cube_raft_commit_index", "Index of the last committed log entry.", float64(raft.CommitIndex()))
+	s.gauge("cube_raft_last_index", "Index of the last stored log entry.", float64(raft.LastIndex()))
+	s.gauge("cube_raft_term", "Current Raft term.", float64(raft.CurrentTerm()))
+	s.gauge("cube_raft_servers", "Number of servers in the Raft configuration.", float64(len(own.Replica.Servers())))
+	s.gauge("cube_server_leading", "1 if this server is the leader, otherwise 0.", boolValue(leading))
 	s.gauge("cube_server_leader_known", "1 if this server has a known leader, otherwise 0.",
-		boolValue(m.LeaderKnown))
-	s.gauge("cube_server_sessions", "Number of nodes connected to this server.", float64(m.Sessions))
-	s.counter("cube_plans_total", "Number of plans that this server committed as leader.", float64(m.Plans))
-	s.counter("cube_plan_seconds_total", "Total time spent creating and committing plans.", m.PlanTime.Seconds())
-	s.counter("cube_placements_total", "Number of accepted placements.", float64(m.Placements))
-	s.counter("cube_rejections_total", "Number of placements rejected at commit time.", float64(m.Rejections))
+		boolValue(leaderKnown))
+	s.gauge("cube_server_sessions", "Number of nodes connected to this server.",
+		float64(own.Dispatcher.Registry().Len()))
+	s.counter("cube_plans_total", "Number of plans that this server committed as leader.", float64(plans.Plans))
+	s.counter("cube_plan_seconds_total", "Total time spent creating and committing plans.", plans.PlanTime.Seconds())
+	s.counter("cube_placements_total", "Number of accepted placements.", float64(plans.Placements))
+	s.counter("cube_rejections_total", "Number of placements rejected at commit time.", float64(plans.Rejections))
 	s.counter("cube_reads_total", "Number of state reads for API requests. Coalesced reads are counted once.",
-		float64(m.Reads))
-	s.counter("cube_reports_total", "Number of status reports from nodes.", float64(m.Reports))
-	s.counter("cube_report_entries_total", "Number of log entries that contain node reports.", float64(m.ReportEntries))
-	s.counter("cube_snapshots_total", "Number of snapshots taken.", float64(m.Snapshots))
-	s.counter("cube_snapshot_seconds_total", "Total time spent taking snapshots.", m.SnapshotTime.Seconds())
+		float64(state.Reads))
+	s.counter("cube_reports_total", "Number of status reports from nodes.", float64(reports))
+	s.counter("cube_report_entries_total", "Number of log entries that contain node reports.", float64(entries))
+	s.counter("cube_snapshots_total", "Number of snapshots taken.", float64(state.Snapshots))
+	s.counter("cube_snapshot_seconds_total", "Total time spent taking snapshots.", state.SnapshotTime.Seconds())
 	s.gauge("cube_image_store_used_bytes", "Size of the images on this server, including unfinished uploads.",
-		float64(m.ImageBytes))
-	s.gauge("cube_image_store_limit_bytes", "Maximum size of the images on this server.", float64(m.ImageLimit))
+		float64(imageBytes))
+	s.gauge("cube_image_store_limit_bytes", "Maximum size of the images on this server.", float64(imageLimit))
 }
 
 func certificateMetrics(s *scrape, c ingress.CertificateMetrics) {

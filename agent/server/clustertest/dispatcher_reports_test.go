@@ -37,7 +37,7 @@ func TestReportsShareEntries(t *testing.T) {
 			}
 			return live == 60
 		})
-		before := m.Status.Metrics()
+		reportsBefore, entriesBefore := m.Dispatcher.ReportCounts()
 		release := m.Hold()
 		var wait sync.WaitGroup
 		for _, n := range nodes {
@@ -48,8 +48,8 @@ func TestReportsShareEntries(t *testing.T) {
 		synctest.Wait() // one entry is being applied, and the reports that it missed are waiting
 		release()
 		wait.Wait()
-		after := m.Status.Metrics()
-		reports, entries := after.Reports-before.Reports, after.ReportEntries-before.ReportEntries
+		reportsAfter, entriesAfter := m.Dispatcher.ReportCounts()
+		reports, entries := reportsAfter-reportsBefore, entriesAfter-entriesBefore
 		if reports != 60 || entries < 1 || entries > 2 {
 			t.Errorf("%d reports needed %d entries, want 60 and at most 2", reports, entries)
 		}
@@ -89,7 +89,7 @@ func TestForwardedReports(t *testing.T) {
 				Statuses: []model.AllocationStatus{{ID: a.ID, Seq: a.Seq + 1, Phase: api.PhaseRunning},
 					{ID: 1 << 40, Seq: 1}}})
 		}
-		before := leader.Status.Metrics()
+		_, before := leader.Dispatcher.ReportCounts()
 		release := leader.Hold()
 		var wait sync.WaitGroup
 		for i, a := range assignments {
@@ -108,7 +108,8 @@ func TestForwardedReports(t *testing.T) {
 		synctest.Wait() // one entry is being applied, and the reports that it missed are waiting at the follower
 		release()
 		wait.Wait()
-		if entries := leader.Status.Metrics().ReportEntries - before.ReportEntries; entries < 1 || entries > 2 {
+		_, after := leader.Dispatcher.ReportCounts()
+		if entries := after - before; entries < 1 || entries > 2 {
 			t.Errorf("%d reports needed %d entries, want at most 2", len(assignments), entries)
 		}
 		c.Net.Partition([]string{leader.IP})

@@ -10,50 +10,6 @@ import (
 	"cube/api"
 )
 
-// Metrics is a snapshot of a server's metrics. Counters reset when the server restarts.
-type Metrics struct {
-	AppliedIndex, CommitIndex, LastIndex, Term uint64
-
-	Leading     bool
-	LeaderKnown bool
-	Servers     int // number of servers in the Raft configuration
-	Sessions    int // number of nodes connected to this server
-
-	Plans      uint64
-	PlanTime   time.Duration // total time spent creating and committing plans
-	Placements uint64
-	Rejections uint64
-
-	Reads uint64 // state reads for API requests; coalesced reads count once
-
-	Reports       uint64
-	ReportEntries uint64 // log entries that contained reports
-
-	Snapshots    uint64
-	SnapshotTime time.Duration // total time spent writing snapshots
-
-	ImageBytes, ImageLimit int64 // used and maximum size of the image store
-}
-
-// Metrics returns the current metrics.
-func (s *Service) Metrics() Metrics {
-	_, self, known := s.replica.LeaderInfo()
-	raft := s.replica.Raft()
-	state := s.replica.Stats()
-	plans := s.scheduling.Stats()
-	reports, reportEntries := s.dispatcher.ReportCounts()
-	imageBytes, imageLimit := s.images.StoreSize()
-	return Metrics{
-		AppliedIndex: raft.AppliedIndex(), CommitIndex: raft.CommitIndex(), LastIndex: raft.LastIndex(),
-		Term: raft.CurrentTerm(), Leading: self, LeaderKnown: known,
-		Servers: len(s.replica.Servers()), Sessions: s.dispatcher.Registry().Len(),
-		Plans: plans.Plans, PlanTime: plans.PlanTime, Placements: plans.Placements, Rejections: plans.Rejections,
-		Reads: state.Reads, Reports: reports, ReportEntries: reportEntries,
-		Snapshots: state.Snapshots, SnapshotTime: state.SnapshotTime,
-		ImageBytes: imageBytes, ImageLimit: imageLimit,
-	}
-}
-
 // nodeLossMetricAge is how long the result of the node-loss check is cached for metrics in a large cluster. The check
 // has to scan every instance.
 const nodeLossMetricAge = time.Minute
