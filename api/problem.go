@@ -166,6 +166,9 @@ const (
 	ProblemToken     ProblemObject = "token"
 )
 
+// IsMachine reports whether the subject is a node or a server.
+func (o ProblemObject) IsMachine() bool { return o == ProblemNode || o == ProblemServer }
+
 // Severity indicates how urgent a problem is.
 type Severity string
 

@@ -76,9 +76,8 @@ func (w Webhook) concerns(p api.Problem) bool {
 	if len(w.Namespaces) == 0 {
 		return p.ID != wording.WebhookProblemID(w.Name) // Its own failure is over by the time a message arrives.
 	}
-	isMachine := p.Object == api.ProblemNode || p.Object == api.ProblemServer
 	affectsJobs := p.Job != "" || len(p.Sites) > 0
-	return !isMachine || affectsJobs || slices.ContainsFunc(p.Consequences, w.concerns)
+	return !p.Object.IsMachine() || affectsJobs || slices.ContainsFunc(p.Consequences, w.concerns)
 }
 
 // news is a problem that needs a message, along with its record after that message.

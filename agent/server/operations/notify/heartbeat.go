@@ -1,13 +1,15 @@
 package notify
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"cube/api"
+	"cube/api/wording"
 	"cube/fsm"
 	"cube/internal/lib/signal"
 	"cube/internal/model"
@@ -31,27 +33,25 @@ type heartbeat struct {
 	settings *api.Heartbeat // if nil, run calls no URL, but still commits fsm.RecordSignOfLife
 	changed  signal.Broadcast
 
-	mu      sync.Mutex
-	checked time.Time // when update was last called, or zero; guarded by mu, like the rest
-	unheard bool
-	planned bool
-	failure error
+	latest  atomic.Pointer[look]        // nil before the first
+	problem atomic.Pointer[api.Problem] // nil unless the latest heartbeat did not arrive
+}
+
+// look is the result of a look at the problems.
+type look struct {
+	at               time.Time
+	unheard, planned bool
 }
 
 func heartbeatEndpoint(h *api.Heartbeat) endpoint {
 	return endpoint{url: string(h.URL), roots: h.CA.Pool()}
 }
 
-// update records the result of a look at the problems.
-func (h *heartbeat) update(unheard, plannedOutage bool) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.checked.IsZero() || h.planned != plannedOutage {
+func (h *heartbeat) update(l look) {
+	previous := h.latest.Swap(&l)
+	if previous == nil || previous.planned != l.planned {
 		h.changed.Notify()
 	}
-	h.checked = h.leader.Now()
-	h.unheard = unheard
-	h.planned = plannedOutage
 }
 
 // run returns nil when ctx is done. A call that has failed is repeated after the next write.
@@ -59,42 +59,33 @@ func (h *heartbeat) run(ctx context.Context) error {
 	var due time.Time
 	for ctx.Err() == nil {
 		changed, start := h.changed.Wait(), time.Now()
-		h.mu.Lock()
-		checked, unheard, planned := h.checked, h.unheard, h.planned
-		h.mu.Unlock()
-		err := h.leader.Apply(&fsm.RecordSignOfLife{Term: h.leader.Term, Planned: planned})
-		callDue := !checked.IsZero() && !start.Before(due)
+		l := cmp.Or(h.latest.Load(), &look{})
+		err := h.leader.Apply(&fsm.RecordSignOfLife{Term: h.leader.Term, Planned: l.planned})
+		callDue := !l.at.IsZero() && !start.Before(due)
 		if h.settings != nil && callDue {
 			if err == nil {
-				err = h.call(ctx, checked, unheard)
+				err = h.call(ctx, l)
 			}
 			if err == nil {
 				due = start.Add(heartbeatInterval)
+				h.problem.Store(nil)
+			} else {
+				h.problem.Store(new(wording.HeartbeatProblem(h.leader.Name, err.Error())))
 			}
-			h.mu.Lock()
-			h.failure = err
-			h.mu.Unlock()
 		}
 		signal.Wait(ctx, changed, start.Add(fsm.SignOfLifeInterval))
 	}
 	return nil
 }
 
-func (h *heartbeat) call(ctx context.Context, checked time.Time, unheard bool) error {
+func (h *heartbeat) call(ctx context.Context, l *look) error {
 	switch {
-	case unheard:
+	case l.unheard:
 		return errUnheard
-	case h.leader.Now().Sub(checked) >= maxUnheard:
+	case h.leader.Now().Sub(l.at) >= maxUnheard:
 		return errNotLooking
 	}
 	return heartbeatEndpoint(h.settings).get(ctx, h.leader.Dial)
-}
-
-// problem returns why the latest heartbeat did not arrive, or nil.
-func (h *heartbeat) problem() error {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.failure
 }
 
 // hasUnheardError reports whether an error has reached no webhook for maxUnheard: its message is stuck, or no webhook

@@ -9,7 +9,6 @@ import (
 	"cube/agent/server/core/loop"
 	"cube/api"
 	"cube/api/brief"
-	"cube/api/wording"
 )
 
 // Leader holds the dependencies that the server provides to a Notifier.
@@ -63,7 +62,8 @@ func (n *Notifier) Announce(p Problems) error {
 		}
 	}
 	all := p.For(&api.Permissions{Owner: true})
-	n.heartbeat.update(hasUnheardError(n.leader.Machine.Snapshot(), all, n.leader.Now()), p.PlannedOutage)
+	unheard := hasUnheardError(n.leader.Machine.Snapshot(), all, n.leader.Now())
+	n.heartbeat.update(look{at: n.leader.Now(), unheard: unheard, planned: p.PlannedOutage})
 	return nil
 }
 
@@ -83,12 +83,12 @@ func (n *Notifier) Run(ctx context.Context) error {
 // Problems returns a problem for each receiver whose latest delivery failed, and for a heartbeat that did.
 func (n *Notifier) Problems() (problems []api.Problem) {
 	for _, r := range n.receivers {
-		if err := r.problem(); err != nil {
-			problems = append(problems, wording.WebhookProblem(n.leader.Name, r.webhook.Name, err.Error()))
+		if p := r.problem.Load(); p != nil {
+			problems = append(problems, *p)
 		}
 	}
-	if err := n.heartbeat.problem(); err != nil {
-		problems = append(problems, wording.HeartbeatProblem(n.leader.Name, err.Error()))
+	if p := n.heartbeat.problem.Load(); p != nil {
+		problems = append(problems, *p)
 	}
 	return problems
 }
@@ -117,7 +117,9 @@ func (n *Notifier) SendTest(ctx context.Context, name string) ([]api.NotifyTestR
 		results[i].Name = r.webhook.Name
 		all.Go(func() {
 			m := testMessage(n.leader.Machine.Snapshot(), r.webhook.Name, n.leader.Name, n.leader.Now())
-			if err := r.send(ctx, m); err != nil {
+			err := r.endpoint.post(ctx, n.leader.Dial, m)
+			r.record(ctx, err)
+			if err != nil {
 				results[i].Error = err.Error()
 				return
 			}

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
+	"cube/api"
+	"cube/api/wording"
 	"cube/fsm"
 	"cube/internal/lib/backoff"
 	"cube/internal/lib/signal"
@@ -43,10 +45,8 @@ type receiver struct {
 	leader   *Leader
 	logger   hclog.Logger
 
-	recovered signal.Broadcast // ends the backoff after a successful test message
-
-	mu      sync.Mutex
-	failure error // why the latest attempt failed; guarded by mu
+	recovered signal.Broadcast            // ends the backoff after a successful test message
+	problem   atomic.Pointer[api.Problem] // nil unless the latest attempt failed
 }
 
 // run sends messages until ctx is done or a Raft write fails.
@@ -58,7 +58,7 @@ func (r *receiver) run(ctx context.Context) error {
 		}
 	}
 	if r.endpoint.url == "" { // Report this now, rather than when the first notification is due.
-		r.record(errURLLost)
+		r.record(ctx, errURLLost)
 	}
 	committed, delay := cursor.Position, firstRetry
 	for ctx.Err() == nil {
@@ -106,43 +106,27 @@ func (r *receiver) deliver(ctx context.Context, body *message) error {
 			err = fmt.Errorf("%w: the receiver also refused a minimal message, so the URL may be wrong", err)
 		}
 	}
-	return r.finish(ctx, err)
-}
-
-// send makes one attempt to send a test message and records the outcome.
-func (r *receiver) send(ctx context.Context, body *message) error {
-	return r.finish(ctx, r.endpoint.post(ctx, r.leader.Dial, body))
-}
-
-// finish records the outcome of an attempt and returns err.
-func (r *receiver) finish(ctx context.Context, err error) error {
-	if ctx.Err() == nil { // A canceled attempt says nothing about the receiver.
-		r.record(err)
-	}
+	r.record(ctx, err)
 	return err
 }
 
 // record stores the outcome of an attempt. It logs a failure only if it differs from the previous one, or if the
 // message is lost.
-func (r *receiver) record(err error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	previous := r.failure
-	r.failure = err
-	repeated := fmt.Sprint(err) == fmt.Sprint(previous)
-	if repeated && !errors.Is(err, errDiscarded) {
+func (r *receiver) record(ctx context.Context, err error) {
+	if ctx.Err() != nil { // A canceled attempt says nothing about the receiver.
 		return
 	}
-	if err != nil {
-		r.logger.Warn("delivery failed", "error", err)
-	} else {
-		r.logger.Info("delivery succeeded after previous failures")
+	if err == nil {
+		previous := r.problem.Swap(nil)
+		if previous != nil {
+			r.logger.Info("delivery succeeded after previous failures")
+		}
+		return
 	}
-}
-
-// problem returns why the receiver is failing, or nil.
-func (r *receiver) problem() error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.failure
+	p := wording.WebhookProblem(r.leader.Name, r.webhook.Name, err.Error())
+	previous := r.problem.Swap(&p)
+	repeated := previous != nil && previous.Reason == p.Reason
+	if !repeated || errors.Is(err, errDiscarded) {
+		r.logger.Warn("delivery failed", "error", err)
+	}
 }

@@ -171,8 +171,7 @@ func (c *routineChecks) record(snapshot *fsm.Snapshot, facts *doctor.Facts, sele
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, p := range c.found {
-		isMachine := p.Object == api.ProblemNode || p.Object == api.ProblemServer
-		noAnswer := isMachine && silent[p.Name]
+		noAnswer := p.Object.IsMachine() && silent[p.Name]
 		unchecked := !selects(p.Kind) || noAnswer || isInconclusive(&p, facts)
 		if unchecked && !renewed[p.ID] {
 			found = append(found, p)

@@ -111,22 +111,15 @@ func (s *Service) problemsOfNodes(ctx context.Context, snapshot *fsm.Snapshot, n
 		if err != nil {
 			return nil, err
 		}
-		concerns = func(p api.Problem) bool { return isOfMachine(&p, n) }
+		concerns = func(p api.Problem) bool {
+			hasOnlyName := p.NodeID == "" && p.Name == n.Name
+			return p.Object.IsMachine() && (p.NodeID == n.ID || hasOnlyName)
+		}
 	}
 	list, err := s.currentProblems(ctx, snapshot)
 	return slices.DeleteFunc(list, func(p api.Problem) bool {
 		return !concerns(p) && !slices.ContainsFunc(p.Consequences, concerns)
 	}), err
-}
-
-func isOfMachine(p *api.Problem, n *api.Node) bool {
-	switch {
-	case p.Object != api.ProblemNode && p.Object != api.ProblemServer:
-		return false
-	case p.NodeID != "":
-		return p.NodeID == n.ID
-	}
-	return p.Name == n.Name
 }
 
 // byJob returns the entries of the list that concern each job, in the same order. Each only has the consequences for
