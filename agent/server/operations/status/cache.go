@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cube/api"
 	"cube/fsm"
 )
 
@@ -99,20 +98,6 @@ func (t *throttled[T]) run(ctx context.Context) error {
 			return nil
 		}
 	}
-}
-
-// cache holds the parts of the status and metrics that require scanning instances. They are computed for all
-// namespaces and filtered for each caller, so their cost doesn't depend on the number of callers.
-type cache struct {
-	nodeLoss *throttled[nodeLosses]
-	problems *throttled[[]api.Problem]
-	jobs     *throttled[[]*JobMetrics]
-	fineJobs map[string]uint64 // see jobs.Problems; only used while problems is being computed
-}
-
-func newCache() *cache {
-	return &cache{nodeLoss: newThrottled[nodeLosses](), problems: newThrottled[[]api.Problem](),
-		jobs: newThrottled[[]*JobMetrics]()}
 }
 
 // isLarge reports whether computing the findings may take more than a few milliseconds. In smaller clusters, the

@@ -56,12 +56,12 @@ func (s *Service) ClusterMetrics(ctx context.Context) (*ClusterMetrics, error) {
 	}
 	m.Problems = mostVaried(problems, maxMetricProblems)
 	mayLag := isLarge(snapshot)
-	jobs, err := s.cache.jobs.get(ctx, snapshot.Index(), mayLag, func() []*JobMetrics { return jobMetrics(snapshot) })
+	jobs, err := s.metricsCache.get(ctx, snapshot.Index(), mayLag, func() []*JobMetrics { return jobMetrics(snapshot) })
 	if err != nil {
 		return nil, err
 	}
 	m.Jobs, m.SummedJobs = limitJobs(api.PermissionsFrom(ctx), jobs)
-	r := s.cache.nodeLoss.latest.Load()
+	r := s.lossCache.latest.Load()
 	recent := r != nil && time.Since(r.at) < nodeLossMetricAge
 	if mayLag && recent {
 		m.NodeLossTolerated = r.value.check.Tolerated

@@ -24,7 +24,7 @@ type nodeLosses struct {
 // checkNodeLoss runs the node-loss check or returns a cached result. The result is shared and must not be modified.
 func (s *Service) checkNodeLoss(ctx context.Context, snapshot *fsm.Snapshot, mayLag bool,
 	o scheduler.Options) (nodeLosses, error) {
-	return s.cache.nodeLoss.getWithoutDelay(ctx, snapshot.Index(), mayLag, func(ctx context.Context) nodeLosses {
+	return s.lossCache.getWithoutDelay(ctx, snapshot.Index(), mayLag, func(ctx context.Context) nodeLosses {
 		return nodeLosses{check: whatif.CheckNodeLoss(ctx, snapshot, maxSimulations, o),
 			outages: withSites(snapshot, whatif.Outages(snapshot, snapshot.Jobs(), maxListedMachines, o))}
 	})

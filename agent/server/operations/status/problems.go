@@ -195,10 +195,10 @@ func (s *Service) nodeProblems(snapshot *fsm.Snapshot, connected func(node strin
 
 // jobProblems returns the problems that take a look at each job, for all namespaces. The result is shared.
 func (s *Service) jobProblems(ctx context.Context, snapshot *fsm.Snapshot, mayLag bool) ([]api.Problem, error) {
-	return s.cache.problems.get(ctx, snapshot.Index(), mayLag, func() []api.Problem {
+	return s.problemCache.get(ctx, snapshot.Index(), mayLag, func() []api.Problem {
 		o := s.scheduling.Options(nil)
-		found, fine := jobs.Problems(snapshot, o, s.replica.Time(), s.cache.fineJobs)
-		s.cache.fineJobs = fine
+		found, fine := jobs.Problems(snapshot, o, s.replica.Time(), s.fineJobs)
+		s.fineJobs = fine
 		for _, c := range scheduler.Crowded(snapshot, o) {
 			found = append(found, wording.CrowdedProblem(c.Job, c.Task, c.Instances, c.Node, c.Other))
 		}

@@ -50,7 +50,13 @@ type Service struct {
 	membership *membership.Service
 	cfg        Config
 
-	cache      *cache
+	// These hold the parts of the status and metrics that require scanning instances. They are computed for all
+	// namespaces and filtered for each caller, so their cost doesn't depend on the number of callers.
+	lossCache    *throttled[nodeLosses]
+	problemCache *throttled[[]api.Problem]
+	metricsCache *throttled[[]*JobMetrics]
+	fineJobs     map[string]uint64 // see jobs.Problems; only used while problemCache is being computed
+
 	diagnosing chan struct{} // serializes Diagnose calls so that they can't flood the nodes
 
 	tracker replica.LeaderLocal[*tracker]
@@ -61,9 +67,10 @@ func New(r *replica.Replica, roster *members.Roster, peers *peers.Service,
 	dispatcher *dispatcher.Service, scheduling *scheduling.Service, images *images.Service, ingress *ingress.Service,
 	membership *membership.Service, cfg Config) *Service {
 	return &Service{replica: r, roster: roster, peers: peers, dispatcher: dispatcher,
-		scheduling: scheduling, images: images, ingress: ingress, membership: membership, cfg: cfg, cache: newCache(),
-		diagnosing: make(chan struct{}, 1)}
+		scheduling: scheduling, images: images, ingress: ingress, membership: membership, cfg: cfg,
+		lossCache: newThrottled[nodeLosses](), problemCache: newThrottled[[]api.Problem](),
+		metricsCache: newThrottled[[]*JobMetrics](), diagnosing: make(chan struct{}, 1)}
 }
 
 // RefreshNodeLoss computes the node-loss check in the background if it is slow, until ctx is done.
-func (s *Service) RefreshNodeLoss(ctx context.Context) error { return s.cache.nodeLoss.run(ctx) }
+func (s *Service) RefreshNodeLoss(ctx context.Context) error { return s.lossCache.run(ctx) }
