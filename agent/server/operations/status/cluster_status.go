@@ -81,17 +81,6 @@ func (s *Service) readState(ctx context.Context, q api.Query) (*fsm.Snapshot, ap
 	})
 }
 
-// connected returns a function that reports whether a node has a session. Only the leader knows all sessions.
-// On another server, the function always returns true.
-func (s *Service) connected() func(node string) bool {
-	l := s.replica.Leadership()
-	if l == nil {
-		return func(string) bool { return true }
-	}
-	directory, now := s.dispatcher.Directory(l), time.Now()
-	return func(node string) bool { return directory.Contact(node, now).Connected }
-}
-
 // addServers fills in the leader, the servers and the counts of voters. out.Index must be set.
 func (s *Service) addServers(ctx context.Context, out *api.ClusterStatus) {
 	leader, _, _ := s.replica.LeaderInfo()
@@ -199,6 +188,7 @@ func clusterStatus(p *api.Permissions, s *fsm.Snapshot, loads map[string]api.Nod
 		out.Devices = append(out.Devices, *d)
 	}
 	slices.SortStableFunc(out.Devices, func(a, b api.DeviceFill) int { return cmp.Compare(a.Type, b.Type) })
+	counters := jobCounters(&out.Jobs)
 	for j := range s.Jobs() {
 		if !p.Sees(j.Name) || j.OneOff != nil { // A failed release step counts as its parent's failure.
 			continue
@@ -209,7 +199,9 @@ func clusterStatus(p *api.Permissions, s *fsm.Snapshot, loads map[string]api.Nod
 		if periodicRun && summary.Finished() {
 			continue // It is history. The parent's status says whether the latest run has failed.
 		}
-		countJob(&out.Jobs, &summary)
+		counter := cmp.Or(counters[summary.Status], &out.Jobs.Pending)
+		*counter++
+		out.Jobs.Total++
 		addPhases(&out.Phases, &summary.Counts)
 	}
 	return out
@@ -273,33 +265,24 @@ func addDevices(to map[string]*api.DeviceFill, uses []api.DeviceUse) {
 	}
 }
 
-func countJob(c *api.JobCounts, j *api.JobSummary) {
-	c.Total++
-	switch j.Status {
-	case api.JobRunning:
-		c.Running++
-	case api.JobUpdating, api.JobUpdatePaused:
-		c.Updating++
-	case api.JobUpdateStuck:
-		c.UpdateStuck++
-	case api.JobUpdateFailed:
-		c.UpdateFailed++
-	case api.JobDegraded:
-		c.Degraded++
-	case api.JobStarting:
-		c.Starting++
-	case api.JobUnhealthy:
-		c.Unhealthy++
-	case api.JobFailed, api.JobLastRunFailed, api.JobBlocked:
-		c.Failed++
-	case api.JobComplete:
-		c.Complete++
-	case api.JobStopping, api.JobDead:
-		c.Stopped++
-	case api.JobWaiting:
-		c.Waiting++
-	default:
-		c.Pending++
+// jobCounters returns the counter for each status of a job. The others count as pending.
+func jobCounters(c *api.JobCounts) map[string]*int {
+	return map[string]*int{
+		api.JobRunning:       &c.Running,
+		api.JobUpdating:      &c.Updating,
+		api.JobUpdatePaused:  &c.Updating,
+		api.JobUpdateStuck:   &c.UpdateStuck,
+		api.JobUpdateFailed:  &c.UpdateFailed,
+		api.JobDegraded:      &c.Degraded,
+		api.JobStarting:      &c.Starting,
+		api.JobUnhealthy:     &c.Unhealthy,
+		api.JobFailed:        &c.Failed,
+		api.JobLastRunFailed: &c.Failed,
+		api.JobBlocked:       &c.Failed,
+		api.JobComplete:      &c.Complete,
+		api.JobStopping:      &c.Stopped,
+		api.JobDead:          &c.Stopped,
+		api.JobWaiting:       &c.Waiting,
 	}
 }
 

@@ -23,10 +23,10 @@ type ClusterMetrics struct {
 	Capacity map[string]api.Fill // keyed by datacenter; only includes ready nodes
 	// NodeLossTolerated is one of the values of api.NodeLossCheck.Tolerated.
 	NodeLossTolerated string
-	Jobs              []*JobMetrics // shared; must not be modified
-	SummedJobs        int           // number of jobs over the limit, which are summed in the last entry of Jobs
-	Volumes           []*VolumeMetrics
-	Problems          []api.Problem // at most maxMetricProblems
+	Jobs              []*JobMetrics              // shared; must not be modified
+	SummedJobs        int                        // number of jobs over the limit, which are summed in the last entry of Jobs
+	LastGoodBackups   map[MetricVolume]time.Time // the oldest of all nodes; zero if one has none
+	Problems          []api.Problem              // at most maxMetricProblems
 }
 
 // ClusterMetrics returns nil unless this server is the leader, so that nothing is reported twice. The result only
@@ -49,8 +49,8 @@ func (s *Service) ClusterMetrics(ctx context.Context) (*ClusterMetrics, error) {
 		m.Capacity[n.Datacenter] = fill
 	}
 	backedUp := view.BackedUpData(api.PermissionsFrom(ctx), snapshot, snapshot.AllVolumeBindings())
-	m.Volumes = volumeMetrics(backedUp)
-	problems, err := s.listProblems(ctx, snapshot, s.tracker.Get(l).servers.Load(), s.routineFindings(ctx))
+	m.LastGoodBackups = lastGoodBackups(backedUp)
+	problems, err := s.currentProblems(ctx, snapshot)
 	if err != nil {
 		return nil, err
 	}

@@ -33,10 +33,9 @@ func (s *Service) listProblems(ctx context.Context, snapshot *fsm.Snapshot, serv
 // collect adds the problems that are cheap to find to the known ones, and gives each a unique ID.
 func (s *Service) collect(ctx context.Context, snapshot *fsm.Snapshot, servers *api.ClusterStatus,
 	known []api.Problem) []api.Problem {
-	p, now, connected := api.PermissionsFrom(ctx), s.replica.Time(), s.connected()
+	p, now := api.PermissionsFrom(ctx), s.replica.Time()
 	bindings := snapshot.AllVolumeBindings()
-	all := slices.Concat(s.serverProblems(snapshot, servers), s.nodeProblems(snapshot, connected, now),
-		tunnelProblems(liveNodes(snapshot, connected)), known,
+	all := slices.Concat(s.serverProblems(snapshot, servers), s.nodeProblems(snapshot, now), known,
 		view.CopyProblems(p, snapshot, func(*api.NodeVolume) bool { return true }),
 		view.StartedEmptyProblems(p, snapshot, now), view.OutageProblems(p, snapshot, bindings),
 		view.WriteLockProblems(p, snapshot), view.BackupProblems(p, snapshot, bindings, now),
@@ -175,22 +174,23 @@ func (s *Service) nodeOf(snapshot *fsm.Snapshot, server *api.ServerStatus) strin
 	return ""
 }
 
-func (s *Service) nodeProblems(snapshot *fsm.Snapshot, connected func(node string) bool,
-	now time.Time) (found []api.Problem) {
+func (s *Service) nodeProblems(snapshot *fsm.Snapshot, now time.Time) (found []api.Problem) {
+	l := s.replica.Leadership() // Only the leader knows all sessions.
 	lost := snapshot.LostNodes()
-	hasEdge := false
+	takesVisitors := func(n *api.Node) bool { return n.Status != api.NodeDown && n.PublicEdge() }
+	hasEdge := slices.ContainsFunc(snapshot.Edges(), takesVisitors)
+	var live []*api.Node // The others are already reported, and needn't respond through a tunnel.
 	for n := range snapshot.Nodes() {
-		if n.Status != api.NodeDown && n.PublicEdge() {
-			hasEdge = true
+		connected := l == nil || s.dispatcher.Directory(l).Contact(n.ID, time.Now()).Connected
+		if n.Status == api.NodeReady && connected {
+			live = append(live, n)
 		}
-	}
-	for n := range snapshot.Nodes() {
 		// Other nodes may be meant to run without Docker, but a development agent is there to run the examples.
 		found = append(found, wording.ProblemsOfNode(n, wording.NodeFacts{Selector: lost[n.ID], NeedsDocker: s.cfg.Dev,
-			Disconnected: !connected(n.ID), JustRebooted: hasJustRebooted(n, now), OtherEdge: hasEdge})...)
+			Disconnected: !connected, JustRebooted: hasJustRebooted(n, now), OtherEdge: hasEdge})...)
 	}
 	slices.SortStableFunc(found, func(a, b api.Problem) int { return cmp.Compare(a.Name, b.Name) })
-	return found
+	return append(found, tunnelProblems(live)...)
 }
 
 // jobProblems returns the problems that take a look at each job, for all namespaces. The result is shared.
@@ -217,13 +217,11 @@ func drainProblems(s *fsm.Snapshot) (found []api.Problem) {
 		if at < 0 {
 			continue
 		}
-		for row := range s.NodeRows(n.ID) {
-			if s.Text().Format(row.ID) == left[at].Allocation {
-				p := wording.StuckDrainProblem(n, &left[at])
-				p.Job = row.Job
-				found = append(found, p)
-			}
-		}
+		id, _ := s.Text().Parse(left[at].Allocation)
+		row, _ := s.Row(id)
+		p := wording.StuckDrainProblem(n, &left[at])
+		p.Job = row.Job
+		found = append(found, p)
 	}
 	return found
 }

@@ -7,20 +7,9 @@ import (
 	"cube/agent/server/operations/doctor"
 	"cube/api"
 	"cube/api/wording"
-	"cube/fsm"
 )
 
-// liveNodes returns the ready nodes that have a session. The others are already reported, and needn't respond.
-func liveNodes(s *fsm.Snapshot, connected func(node string) bool) (live []*api.Node) {
-	for n := range s.Nodes() {
-		if n.Status == api.NodeReady && connected(n.ID) {
-			live = append(live, n)
-		}
-	}
-	return live
-}
-
-// tunnelProblems returns at most one problem for each of the live nodes.
+// tunnelProblems returns at most one problem for each of the live nodes: those that are ready, and have a session.
 func tunnelProblems(live []*api.Node) (problems []api.Problem) {
 	callers := map[netip.Addr][]*api.Node{}
 	machines := map[string]bool{} // the addresses of up to two machines with a tunnel

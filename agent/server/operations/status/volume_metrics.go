@@ -9,34 +9,26 @@ import (
 // maxMetricVolumes limits the number of series, like maxMetricJobs.
 const maxMetricVolumes = 1000
 
-// VolumeMetrics describes the backups of a namespace's volumes with one name. It has the worst values of all nodes.
-type VolumeMetrics struct {
+// MetricVolume stands for all of a namespace's volumes with one name.
+type MetricVolume struct {
 	Namespace string
 	Name      string // "other" for the volumes over the limit
-	LastGood  time.Time
 }
 
-func volumeMetrics(all []api.VolumeData) (out []*VolumeMetrics) {
-	type key struct{ namespace, name string }
-	byKey := map[key]*VolumeMetrics{}
+func lastGoodBackups(all []api.VolumeData) map[MetricVolume]time.Time {
+	oldest := map[MetricVolume]time.Time{}
 	for _, d := range all {
-		k := key{api.NamespaceOf(d.Job), d.Volume}
-		if byKey[k] == nil && len(out) >= maxMetricVolumes {
-			k.name = "other"
+		v := MetricVolume{api.NamespaceOf(d.Job), d.Volume}
+		if _, known := oldest[v]; !known && len(oldest) >= maxMetricVolumes {
+			v.Name = "other"
 		}
 		var lastGood time.Time
 		if b := api.LastGoodBackup(d.Backups); b != nil {
 			lastGood = b.SafeUntil()
 		}
-		m := byKey[k]
-		if m == nil {
-			m = &VolumeMetrics{k.namespace, k.name, lastGood}
-			byKey[k] = m
-			out = append(out, m)
-		}
-		if lastGood.Before(m.LastGood) {
-			m.LastGood = lastGood
+		if before, known := oldest[v]; !known || lastGood.Before(before) {
+			oldest[v] = lastGood
 		}
 	}
-	return out
+	return oldest
 }
