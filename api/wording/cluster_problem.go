@@ -14,16 +14,24 @@ import (
 	"cube/internal/model"
 )
 
-// machineID returns the problem ID for a node's state. Rebooting, unhealthy, disconnected and down share this ID, so
-// they count as one problem.
-func machineID(n *api.Node) string { return "machine/" + n.ID }
+func nodeProblem(kind string, n *api.Node, summary, reason, hint string) api.Problem {
+	return rated(api.Problem{Kind: kind, Object: api.ProblemNode, Name: n.Name, NodeID: n.ID, Summary: summary,
+		Reason: reason, Hint: hint})
+}
+
+// machineProblem describes a node's state. Rebooting, unhealthy, disconnected and down share an ID, so they count as
+// one problem.
+func machineProblem(kind string, n *api.Node, summary, reason, hint string) api.Problem {
+	p := nodeProblem(kind, n, summary, reason, hint)
+	p.ID = "machine/" + n.ID
+	return p
+}
 
 // NodeDownProblem describes a node that is down. node is what selects it in a command.
 func NodeDownProblem(n *api.Node, node string) api.Problem {
-	p := rated(api.Problem{ID: machineID(n), Kind: api.KindNodeDown, NodeID: n.ID,
-		Object: api.ProblemNode, Name: n.Name, Summary: "Node is down",
-		Reason: "The servers can't reach the node: " + cmp.Or(Reason(n.StatusReason), "connection lost") + ".",
-		Hint:   "Check the machine and its Cube agent. " + LostMachineAdvice(node) + "."})
+	p := machineProblem(api.KindNodeDown, n, "Node is down",
+		"The servers can't reach the node: "+cmp.Or(Reason(n.StatusReason), "connection lost")+".",
+		"Check the machine and its Cube agent. "+LostMachineAdvice(node)+".")
 	if n.Drain != nil && !n.Drain.Active() {
 		p.Severity = api.SeverityWarning // The node was drained first, so this is probably maintenance.
 	}
@@ -52,15 +60,24 @@ func NodeDiskProblems(n *api.Node) (problems []api.Problem) {
 	return problems
 }
 
-// NodeUnhealthyProblem describes the fault of a driver. ok is false if there is none other than a full disk.
-func NodeUnhealthyProblem(n *api.Node) (_ api.Problem, ok bool) {
-	p := rated(api.Problem{ID: machineID(n), Kind: api.KindNodeUnhealthy, NodeID: n.ID,
-		Object: api.ProblemNode, Name: n.Name, Summary: "Node is unhealthy",
-		Hint: faultEffect})
+// unhealthyNodeProblem describes a driver's fault other than a full disk, or a node whose drivers all fail.
+func unhealthyNodeProblem(n *api.Node) (_ api.Problem, ok bool) {
+	p := machineProblem(api.KindNodeUnhealthy, n, "Node is unhealthy", "", faultEffect)
+	hasFault, why := false, ""
 	for _, name := range slices.Sorted(maps.Keys(n.Drivers)) {
-		if d := n.Drivers[name]; d.Fault != "" && d.Fault != api.FaultFull {
+		d := n.Drivers[name]
+		hasFault = hasFault || d.Fault != ""
+		why = max(why, d.Reason) // Any reason will do.
+		if d.Fault != "" && d.Fault != api.FaultFull {
 			p.Reason = d.Reason + "."
 		}
+	}
+	if !hasFault {
+		// An agent reports no fault if its engine has been down since it started. But the node can't run anything.
+		p.Severity = api.SeverityWarning // The engine may still be starting.
+		p.Reason = cmp.Or(n.Drivers[api.DefaultDriver].Reason, why) + "."
+		p.Hint = "If the node isn't meant to run tasks, run 'cube node eligibility -disable " + n.Name + "'."
+		return p, why != "" && !hasWorkingDriver(n) && !n.Ineligible
 	}
 	if n.EngineLost() {
 		p.Hint = "The node gets no new containers. Instances that don't answer are replaced as if it were down."
@@ -73,17 +90,18 @@ func NodeUnhealthyProblem(n *api.Node) (_ api.Problem, ok bool) {
 	return p, p.Reason != ""
 }
 
-// RebootProblem describes a node that was drained for a reboot, and has either not gone down yet, or just come back.
-func RebootProblem(n *api.Node) api.Problem {
-	p := rated(api.Problem{ID: machineID(n), Kind: api.KindReboot, NodeID: n.ID,
-		Object: api.ProblemNode, Name: n.Name,
-		Summary: "Node has just rebooted", Reason: "Its instances are starting."})
-	if n.AwaitsReboot() {
-		p.Summary = "Node is waiting for a reboot"
-		p.Reason = "It takes no instances until its machine has rebooted."
-		p.Hint = fmt.Sprintf("Reboot the machine, or run 'cube node %s %s'.", undoDrain(n), n.Name)
+func hasWorkingDriver(n *api.Node) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(n.Drivers)), func(d api.DriverInfo) bool { return d.Healthy })
+}
+
+// rebootProblem describes a node that was drained for a reboot, and has either not gone down yet, or just come back.
+func rebootProblem(n *api.Node) api.Problem {
+	if !n.AwaitsReboot() {
+		return machineProblem(api.KindReboot, n, "Node has just rebooted", "Its instances are starting.", "")
 	}
-	return p
+	return machineProblem(api.KindReboot, n, "Node is waiting for a reboot",
+		"It takes no instances until its machine has rebooted.",
+		fmt.Sprintf("Reboot the machine, or run 'cube node %s %s'.", undoDrain(n), n.Name))
 }
 
 func undoDrain(n *api.Node) string {
@@ -91,15 +109,6 @@ func undoDrain(n *api.Node) string {
 		return "drain -cancel"
 	}
 	return "eligibility -enable"
-}
-
-// NodeDisconnectedProblem describes a node that has lost its connection, but is not down yet.
-func NodeDisconnectedProblem(n *api.Node) api.Problem {
-	return rated(api.Problem{ID: machineID(n), Kind: api.KindNodeDisconnected, NodeID: n.ID,
-		Object: api.ProblemNode, Name: n.Name,
-		Summary: "Node is disconnected",
-		Reason:  "The node lost its connection to the servers and will be marked as down unless it reconnects soon.",
-		Hint:    "Check the machine's network and its Cube agent."})
 }
 
 // CrowdedProblem describes a task whose instances all run on one node, although the other node has room for one.
@@ -114,10 +123,8 @@ func CrowdedProblem(job, task string, instances int, node, other string) api.Pro
 
 // StuckDrainProblem describes a drain that is waiting for an instance that cannot move.
 func StuckDrainProblem(n *api.Node, stuck *api.DrainingInstance) api.Problem {
-	return rated(api.Problem{Kind: api.KindDrainStuck, NodeID: n.ID,
-		Object: api.ProblemNode, Name: n.Name, Summary: "Drain is stuck",
-		Reason: "An instance can't move: " + stuck.Waits + ".",
-		Hint:   fmt.Sprintf("If the instance can't move by %s, it will be stopped. To cancel the drain, run 'cube node drain -cancel %s'.", n.Drain.Deadline.UTC().Format("2006-01-02 15:04 MST"), n.Name)})
+	return nodeProblem(api.KindDrainStuck, n, "Drain is stuck", "An instance can't move: "+stuck.Waits+".",
+		fmt.Sprintf("If the instance can't move by %s, it will be stopped. To cancel the drain, run 'cube node drain -cancel %s'.", n.Drain.Deadline.UTC().Format("2006-01-02 15:04 MST"), n.Name))
 }
 
 // StoredDataProblem returns the problem of a namespace that is near or above its limit of stored data.

@@ -1,7 +1,6 @@
 package wording
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
@@ -9,72 +8,45 @@ import (
 	"cube/api/brief"
 )
 
-// nodeTrouble is something that a node says about itself, and that doesn't make it unhealthy.
-type nodeTrouble struct {
-	key     string // unique on the node
-	summary string
-	text    string // from the node
-	hint    string // empty if text says what to do
-}
+// maxTrouble limits the text that a node can put into a problem.
+const maxTrouble = 1000
 
-// troublesOf returns the troubles of a node other than those of its drivers.
-func troublesOf(n *api.Node) (found []nodeTrouble) {
-	if n.AgentName != "" {
-		found = append(found, nodeTrouble{key: "name", summary: "Node and agent have different names",
-			text: "its agent uses the name " + n.AgentName + ". Restart the agent with -name " + n.Name + ", or use 'cube node rename' if you made this change"})
+// NodeTroubleProblems describes what a node that is up says about itself, and that doesn't make it unhealthy. Drivers
+// that aren't installed are left out, other than Docker if needsDocker is set.
+func NodeTroubleProblems(n *api.Node, needsDocker bool) (problems []api.Problem) {
+	// The key is unique on the node. The hint is empty if the text says what to do.
+	add := func(key, summary, text, hint string) {
+		p := nodeProblem("node-trouble", n, summary, "The node reports: "+brief.Text(text, maxTrouble), hint)
+		p.ID = "trouble/" + n.ID + "/" + key
+		problems = append(problems, p)
 	}
-	for _, t := range []nodeTrouble{
+	if hasWorkingDriver(n) && !n.Unhealthy() { // Otherwise, unhealthyNodeProblem says what is wrong.
+		for _, name := range slices.Sorted(maps.Keys(n.Drivers)) {
+			d := n.Drivers[name]
+			fails := !d.Healthy && d.Reason != "" && d.Fault != api.FaultFull
+			expected := d.Detected || (name == api.DefaultDriver && needsDocker)
+			if fails && expected {
+				add("driver/"+name, "A driver doesn't work", "driver "+name+": "+d.Reason, "")
+			}
+		}
+	}
+	if n.AgentName != "" {
+		add("name", "Node and agent have different names",
+			"its agent uses the name "+n.AgentName+". Restart the agent with -name "+n.Name+", or use 'cube node rename' if you made this change", "")
+	}
+	for _, t := range []struct{ key, summary, prefix, hint string }{
 		{key: "client.trouble", summary: "Node can't save its state", hint: "Check the disk of its data directory."},
 		{key: "container.trouble", summary: "Containers are left over"},
 		{key: "edge.trouble", summary: "The edge needs attention"},
 		{key: "lease.trouble", summary: "Leases need attention"},
 		{key: "names.trouble", summary: "Service names don't work"},
 		{key: "driver.docker.trouble", summary: "Docker needs attention"},
-		{key: "device.trouble", summary: "A device is missing", text: "device not available: "},
-		{key: "volume.trouble", summary: "A volume is missing", text: "volume not available: "},
+		{key: "device.trouble", summary: "A device is missing", prefix: "device not available: "},
+		{key: "volume.trouble", summary: "A volume is missing", prefix: "volume not available: "},
 	} {
 		if text := n.Attributes[t.key]; text != "" {
-			t.text += Attribute(text)
-			found = append(found, t)
+			add(t.key, t.summary, t.prefix+Attribute(text), t.hint)
 		}
-	}
-	return found
-}
-
-// driverTroubles returns the drivers that don't work. It leaves out those that aren't installed, other than Docker if
-// needsDocker is set.
-func driverTroubles(n *api.Node, needsDocker bool) (found []nodeTrouble) {
-	for _, name := range slices.Sorted(maps.Keys(n.Drivers)) {
-		d := n.Drivers[name]
-		if d.Healthy || d.Reason == "" || d.Fault == api.FaultFull {
-			continue
-		}
-		if d.Detected || (name == api.DefaultDriver && needsDocker) {
-			found = append(found, nodeTrouble{key: "driver/" + name, summary: "A driver doesn't work",
-				text: "driver " + name + ": " + d.Reason})
-		}
-	}
-	return found
-}
-
-// maxTrouble limits the text that a node can put into a problem.
-const maxTrouble = 1000
-
-// NodeTroubleProblems describes the troubles of a node that is up. A node whose drivers all fail, or that has a
-// driver's fault, has a NodeUnhealthyProblem for that instead. needsDocker is false if it may do without Docker.
-func NodeTroubleProblems(n *api.Node, needsDocker bool) (problems []api.Problem) {
-	works := false
-	for _, d := range n.Drivers {
-		works = works || d.Healthy
-	}
-	troubles := troublesOf(n)
-	if works && !n.Unhealthy() {
-		troubles = append(driverTroubles(n, needsDocker), troubles...)
-	}
-	for _, t := range troubles {
-		problems = append(problems, rated(api.Problem{ID: "trouble/" + n.ID + "/" + t.key, Kind: "node-trouble",
-			Object: api.ProblemNode, Name: n.Name, NodeID: n.ID, Summary: t.summary,
-			Reason: "The node reports: " + brief.Text(t.text, maxTrouble), Hint: t.hint}))
 	}
 	return problems
 }
@@ -101,9 +73,11 @@ func ProblemsOfNode(n *api.Node, f NodeFacts) (found []api.Problem) {
 	case hasFault:
 		found = append(found, unhealthy)
 	case n.Status == api.NodeReady && f.Disconnected:
-		found = append(found, NodeDisconnectedProblem(n))
+		found = append(found, machineProblem(api.KindNodeDisconnected, n, "Node is disconnected",
+			"The node lost its connection to the servers and will be marked as down unless it reconnects soon.",
+			"Check the machine's network and its Cube agent."))
 	case n.AwaitsReboot() || f.JustRebooted:
-		found = append(found, RebootProblem(n))
+		found = append(found, rebootProblem(n))
 	}
 	// A disk doesn't get better when its node goes down.
 	found = slices.Concat(found, NodeDiskProblems(n), UnsupportedSetupProblems(n))
@@ -111,26 +85,6 @@ func ProblemsOfNode(n *api.Node, f NodeFacts) (found []api.Problem) {
 		found = append(found, NodeTroubleProblems(n, f.NeedsDocker)...)
 	}
 	return found
-}
-
-func unhealthyNodeProblem(n *api.Node) (_ api.Problem, ok bool) {
-	works, why := false, ""
-	for _, d := range n.Drivers {
-		if d.Fault != "" {
-			return NodeUnhealthyProblem(n)
-		}
-		works = works || d.Healthy
-		why = max(why, d.Reason) // Any reason will do. max picks the same one in every order of the map.
-	}
-	if works || why == "" || n.Ineligible {
-		return api.Problem{}, false
-	}
-	// An agent reports no fault if its engine has been down since it started. But the node can't run anything.
-	p, _ := NodeUnhealthyProblem(n)
-	p.Severity = api.SeverityWarning // The engine may still be starting.
-	p.Reason = cmp.Or(n.Drivers[api.DefaultDriver].Reason, why) + "."
-	p.Hint = "If the node isn't meant to run tasks, run 'cube node eligibility -disable " + n.Name + "'."
-	return p, true
 }
 
 // NodeProblems returns api.NodeView.Problems, which has a line for each result of ProblemsOfNode.

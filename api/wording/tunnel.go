@@ -29,20 +29,17 @@ func Tunnel(n *api.Node) string {
 
 // TunnelDownProblem describes a node that can't run its tunnel.
 func TunnelDownProblem(n *api.Node) api.Problem {
-	return rated(api.Problem{Kind: api.KindTunnel, NodeID: n.ID,
-		Object: api.ProblemNode, Name: n.Name, Summary: "Tunnel is down",
-		Reason: n.Name + " can't run its tunnel: " +
-			brief.Text(n.Attributes[api.AttributeTunnelTrouble], 300) + ".",
-		Hint: "Fix this on the machine."})
+	return nodeProblem(api.KindTunnel, n, "Tunnel is down",
+		n.Name+" can't run its tunnel: "+
+			brief.Text(n.Attributes[api.AttributeTunnelTrouble], 300)+".",
+		"Fix this on the machine.")
 }
 
 // NoTunnelProblem describes a node without a tunnel in a cluster whose other nodes have one.
 func NoTunnelProblem(n *api.Node) api.Problem {
-	return rated(api.Problem{Kind: "no-tunnel", NodeID: n.ID,
-		Object: api.ProblemNode, Name: n.Name,
-		Summary: "Node has no tunnel",
-		Reason:  "Traffic to its tasks is not encrypted, and it can't reach tasks on machines that have a tunnel.",
-		Hint:    "To see why, run 'cube node status " + n.Name + "'."})
+	return nodeProblem("no-tunnel", n, "Node has no tunnel",
+		"Traffic to its tasks is not encrypted, and it can't reach tasks on machines that have a tunnel.",
+		"To see why, run 'cube node status "+n.Name+"'.")
 }
 
 // BlockedTunnelProblem describes a node that doesn't respond through the tunnel. from lists the nodes that have tried.
@@ -53,11 +50,10 @@ func BlockedTunnelProblem(to *api.Node, from []*api.Node) api.Problem {
 	} else if len(from) > 2 {
 		callers += ", " + from[1].Name + " and " + count(len(from)-2, "other node")
 	}
-	p := rated(api.Problem{Kind: api.KindTunnel, NodeID: to.ID,
-		Object: api.ProblemNode, Name: to.Name, Summary: "Tunnel is blocked",
-		Reason: fmt.Sprintf("%s can't reach %s at %s, UDP port %d.", callers, to.Name,
+	p := nodeProblem(api.KindTunnel, to, "Tunnel is blocked",
+		fmt.Sprintf("%s can't reach %s at %s, UDP port %d.", callers, to.Name,
 			cmp.Or(to.ExternalAddress(), to.Address), to.Tunnel.Port),
-		Hint: fmt.Sprintf("Allow UDP port %d between the nodes, in both directions.", to.Tunnel.Port)})
+		fmt.Sprintf("Allow UDP port %d between the nodes, in both directions.", to.Tunnel.Port))
 	if own := from[0].Tunnel.Port; own != 0 && own != to.Tunnel.Port { // The responses may be what is blocked.
 		p.Hint = fmt.Sprintf("Allow UDP ports %d and %d between the nodes, in both directions.", to.Tunnel.Port, own)
 	}

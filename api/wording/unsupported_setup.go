@@ -24,17 +24,14 @@ func UnsupportedSetupProblems(n *api.Node) (problems []api.Problem) {
 		return nil
 	}
 	if version := n.Attributes[api.AttributeOldRestic]; version != "" {
-		problems = append(problems, rated(api.Problem{Kind: "old-restic", NodeID: n.ID,
-			Object: api.ProblemNode, Name: n.Name, Summary: "restic is too old",
-			Reason: "The node has restic " + version + ", but backups of volumes need " + api.MinResticVersion + " or later.",
-			Hint:   OldResticAdvice + "."}))
+		problems = append(problems, nodeProblem("old-restic", n, "restic is too old",
+			"The node has restic "+version+", but backups of volumes need "+api.MinResticVersion+" or later.",
+			OldResticAdvice+"."))
 	}
 	if n.RemapsUsers() {
-		problems = append(problems, rated(api.Problem{Kind: "userns-remap", NodeID: n.ID,
-			Object: api.ProblemNode, Name: n.Name,
-			Summary: "Docker's userns-remap is not supported",
-			Reason:  "Tasks on this node may be unable to use their volumes, secret files and seeds.",
-			Hint:    UsernsRemapAdvice + "."}))
+		problems = append(problems, nodeProblem("userns-remap", n, "Docker's userns-remap is not supported",
+			"Tasks on this node may be unable to use their volumes, secret files and seeds.",
+			UsernsRemapAdvice+"."))
 	}
 	return problems
 }
