@@ -208,22 +208,7 @@ func FailureProblem(f *FailingInstances, t *api.Task) api.Problem {
 			return f.cannotStart("cannot start", "cannot get its files", cmp.Or(message, retrying),
 				"Fix the error in the task file, then run the job again.")
 		}
-		if api.IsClusterImage(t.Image) {
-			return f.cannotStart("cannot pull the image", "cannot start", cmp.Or(message, retrying),
-				"Push the image again, or run the task file again if the task has a build block.")
-		}
-		if name, pin := api.CutLocalPin(t.Image); pin != "" {
-			return f.cannotStart("cannot pull the image", "cannot start", cmp.Or(message, retrying),
-				"Build or load the image "+name+" on that node, then run the file again.")
-		}
-		if _, digest := api.SplitPin(t.Image); digest != "" {
-			return f.cannotStart("cannot pull the image", "cannot start", cmp.Or(message, retrying),
-				"If the registry has deleted this image, run the task file with -pull. If it is private, "+
-					logIn(api.ImageRegistry(t.Image), f.Node)+".")
-		}
-		return f.cannotStart("cannot pull the image", "cannot start", cmp.Or(message, retrying),
-			"Check the name and tag of the image "+t.Image+
-				". If it is private, "+logIn(api.ImageRegistry(t.Image), f.Node)+".")
+		return f.cannotStart("cannot pull the image", "cannot start", cmp.Or(message, retrying), pullHint(f, t))
 	case model.FailureImageDenied:
 		return deniedInstancesProblem(f, t, retrying)
 	case model.FailureImageRefused:
@@ -249,6 +234,20 @@ func FailureProblem(f *FailingInstances, t *api.Task) api.Problem {
 	}
 	exit := api.ExitText(int(f.Status.ExitCode), int(f.Status.Signal))
 	return f.describe(kind, state, verb, cmp.Or(message, exit), hint)
+}
+
+func pullHint(f *FailingInstances, t *api.Task) string {
+	if api.IsClusterImage(t.Image) {
+		return "Push the image again, or run the task file again if the task has a build block."
+	}
+	if name, pin := api.CutLocalPin(t.Image); pin != "" {
+		return "Build or load the image " + name + " on that node, then run the file again."
+	}
+	ifPrivate := "If it is private, " + logIn(api.ImageRegistry(t.Image), f.Node) + "."
+	if _, digest := api.SplitPin(t.Image); digest != "" {
+		return "If the registry has deleted this image, run the task file with -pull. " + ifPrivate
+	}
+	return "Check the name and tag of the image " + t.Image + ". " + ifPrivate
 }
 
 func memoryHint(f *FailingInstances, t *api.Task) string {

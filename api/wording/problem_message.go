@@ -57,15 +57,11 @@ func Consequence(p *api.Problem) string {
 // ProblemsOpened is the summary of many new problems.
 func ProblemsOpened(all []api.Problem) string {
 	severity := api.SeverityWarning
-	var sites []string
-	for _, p := range all {
-		sites = append(sites, p.Sites...)
-		if p.Severity == api.SeverityError {
-			severity = p.Severity
-		}
+	if slices.ContainsFunc(all, func(p api.Problem) bool { return p.Severity == api.SeverityError }) {
+		severity = api.SeverityError
 	}
 	text := count(len(all), "new problem") + ". For causes and fixes, run 'cube status'.\n"
-	if len(sites) > 0 {
+	if sites := allSites(all); len(sites) > 0 {
 		slices.Sort(sites)
 		text = "Requests to " + brief.List(slices.Compact(sites), 2*maxMessageSites) + " are failing\n" + text
 	}
@@ -117,14 +113,17 @@ func sitesBack(sites []string) string {
 // ProblemsEnded is the summary of many problems that have ended.
 func ProblemsEnded(all []api.Problem) string {
 	text := "Resolved: " + count(len(all), "problem")
-	var sites []string
-	for _, p := range all {
-		sites = append(sites, p.Sites...)
-	}
-	if len(sites) > 0 {
+	if sites := allSites(all); len(sites) > 0 {
 		text += ". " + sitesBack(sites)
 	}
 	return text + "\n" + byKind(all)
+}
+
+func allSites(all []api.Problem) (sites []string) {
+	for _, p := range all {
+		sites = append(sites, p.Sites...)
+	}
+	return sites
 }
 
 // Flapping is added to the last message about a problem that comes and goes.
@@ -157,12 +156,8 @@ func byKind(all []api.Problem) string {
 			lines[i] += ". Likewise " + brief.List(others, 10)
 		}
 	}
-	return bullets(lines)
-}
-
-func bullets(lines []string) string {
 	if more := len(lines) - maxLines; more > 0 {
-		lines = append(lines[:maxLines:maxLines], fmt.Sprintf("and %d more", more))
+		lines = append(lines[:maxLines], fmt.Sprintf("and %d more", more))
 	}
 	return "- " + strings.Join(lines, "\n- ")
 }
