@@ -37,7 +37,8 @@ func (s *Service) Diagnose(ctx context.Context, r api.DoctorRequest) (*api.Docto
 			return nil, err
 		}
 	}
-	if !slices.Contains(r.Ignore, doctor.ImageCheck) {
+	selects := func(check string) bool { return !slices.Contains(r.Ignore, check) }
+	if selects(doctor.ImageCheck) {
 		s.images.RecheckDenials(ctx)
 	}
 	status, snapshot, _, err := s.summary(ctx, api.Query{Stale: true})
@@ -53,7 +54,6 @@ func (s *Service) Diagnose(ctx context.Context, r api.DoctorRequest) (*api.Docto
 		facts.Nodes = append(facts.Nodes, s.machineOf(n))
 		facts.Data = append(facts.Data, snapshot.DataOnNode(n)...)
 	}
-	selects := func(check string) bool { return !slices.Contains(r.Ignore, check) }
 	var images imageChecks
 	if selects(doctor.ImageCheck) {
 		images = assignImageChecks(snapshot, s.isReachable)
@@ -85,7 +85,12 @@ func (s *Service) askMachines(ctx context.Context, f *doctor.Facts, images image
 	r := &model.ServerFactsRequest{Stores: selects(doctor.StoreCheck) && len(f.Servers) > 1}
 	var all sync.WaitGroup
 	for i := range f.Servers {
-		all.Go(func() { s.askServer(ctx, &f.Servers[i], r) })
+		m, get := &f.Servers[i], s.ServerFacts
+		if m.ID != s.replica.ID() {
+			get = s.peers.Peer(m.ID).ServerFacts
+		}
+		ask := func(ctx context.Context) (*model.MachineFacts, error) { return get(ctx, r) }
+		all.Go(func() { askMachine(ctx, m, ask) })
 	}
 	askNodes(ctx, f.Nodes, images, s.reachableWorker)
 	all.Wait()
@@ -146,14 +151,6 @@ const (
 	// be queried within doctorTimeout.
 	maxConcurrentFacts = 128
 )
-
-func (s *Service) askServer(ctx context.Context, m *doctor.Machine, r *model.ServerFactsRequest) {
-	get := s.ServerFacts
-	if m.ID != s.replica.ID() {
-		get = s.peers.Peer(m.ID).ServerFacts
-	}
-	askMachine(ctx, m, func(ctx context.Context) (*model.MachineFacts, error) { return get(ctx, r) })
-}
 
 // askNodes fills in the facts of all nodes for which WorkerOf returns a client.
 func askNodes(ctx context.Context, nodes []doctor.Machine, images imageChecks,

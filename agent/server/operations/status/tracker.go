@@ -47,7 +47,7 @@ type tracker struct {
 	wake       signal.Broadcast                  // notified while a voter is unhealthy
 
 	mu   sync.Mutex
-	open map[string]*openProblem // by ID; guarded by mu
+	open map[string]*openProblem // by ID; guarded by mu, but run is the only writer, and may read without it
 }
 
 type openProblem struct {
@@ -114,7 +114,7 @@ func (t *tracker) run(ctx context.Context) error {
 			t.Logger.Debug("failed to record problems, retrying", "error", err)
 		}
 		if isLarge(snapshot) {
-			if t.count() == 0 {
+			if len(t.open) == 0 {
 				next.At = next.At.Add(min(idleRest*cost, maxIdleRest))
 			}
 			signal.Pause(ctx, min(busyRest*cost, maxBusyRest))
@@ -214,10 +214,4 @@ func (t *tracker) since(id string) time.Time {
 		return p.Since
 	}
 	return time.Time{}
-}
-
-func (t *tracker) count() int {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return len(t.open)
 }
