@@ -30,8 +30,7 @@ func Tunnel(n *api.Node) string {
 // TunnelDownProblem describes a node that can't run its tunnel.
 func TunnelDownProblem(n *api.Node) api.Problem {
 	return nodeProblem(api.KindTunnel, n, "Tunnel is down",
-		n.Name+" can't run its tunnel: "+
-			brief.Text(n.Attributes[api.AttributeTunnelTrouble], 300)+".",
+		n.Name+" can't run its tunnel: "+brief.Text(n.Attributes[api.AttributeTunnelTrouble], 300)+".",
 		"Fix this on the machine.")
 }
 

@@ -24,7 +24,7 @@ type ClusterMetrics struct {
 	// NodeLossTolerated is one of the values of api.NodeLossCheck.Tolerated.
 	NodeLossTolerated string
 	Jobs              []*JobMetrics              // shared; must not be modified
-	SummedJobs        int                        // number of jobs over the limit, which are summed in the last entry of Jobs
+	SummedJobs        int                        // how many are over the limit, and summed in the last entry of Jobs
 	LastGoodBackups   map[MetricVolume]time.Time // the oldest of all nodes; zero if one has none
 	Problems          []api.Problem              // at most maxMetricProblems
 }
@@ -50,7 +50,7 @@ func (s *Service) ClusterMetrics(ctx context.Context) (*ClusterMetrics, error) {
 	}
 	backedUp := view.BackedUpData(api.PermissionsFrom(ctx), snapshot, snapshot.AllVolumeBindings())
 	m.LastGoodBackups = lastGoodBackups(backedUp)
-	problems, err := s.currentProblems(ctx, snapshot)
+	problems, err := s.listProblems(ctx, snapshot, s.tracker.Get(l).servers.Load(), s.routineFindings(ctx))
 	if err != nil {
 		return nil, err
 	}
