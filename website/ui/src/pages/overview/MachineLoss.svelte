@@ -14,6 +14,7 @@
     harmless: { status: 'No outage', tone: 'ok' },
     restarts: { status: 'Back by itself', tone: 'ok' },
     unchecked: { status: 'Needs room', tone: 'warning' },
+    failover: { status: 'Back by itself', tone: 'ok' },
     command: { status: 'Needs you', tone: 'warning' },
     stuck: { status: 'Stays down', tone: 'error' },
   };
