@@ -2,6 +2,7 @@ package cubetest
 
 import (
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -54,6 +55,11 @@ func TestMachineThatReturnsInTimeKeepsItsData(t *testing.T) {
 		n.powerOff(n.Servers[0])
 		n.pause(30)
 		n.expect(0, "cluster status", "would freeze the jobs with failover")
+		spare := n.Clients[slices.IndexFunc(n.Clients, func(m *Agent) bool { return m != first })]
+		n.expect(0, "node rename "+spare.Name+" s2") // The name says that they are one machine.
+		if s := n.cube("node drain -reboot -detach s2"); !strings.Contains(s.err, "would freeze the jobs") {
+			n.fail("the drain doesn't warn of the freeze:\n%s%s", s.out, s.err)
+		}
 		n.powerOff(n.Servers[1])
 		n.pause(25)
 		if n.serves() {
