@@ -100,6 +100,14 @@ func TestFailoverKeepsToItsLimits(t *testing.T) {
 		n.awaitService(time.Minute)
 		n.Net.Heal() // The removed machine's writer must stay frozen.
 		n.pause(30)
+		n.heal()
+		n.pause(30)
+		const returned = "A removed machine is running"
+		n.expect(0, "cluster status", returned)
+		n.rejoin(first)
+		if status := n.cube("cluster status").out; strings.Contains(status, returned) {
+			n.fail("the machine has rejoined, but the status says:\n%s", status)
+		}
 	})
 }
 

@@ -93,11 +93,16 @@ func (s *Service) joinAddress() string {
 // copies of members, and removed ones that still run.
 func (s *Service) AddProblems(_ context.Context, list []api.Problem) []api.Problem {
 	list = append(list, s.copyProblems()...)
+	snapshot, now := s.replica.Snapshot(), s.replica.Time()
 	returned := s.returned.list(time.Now())
+	for key := range snapshot.MemberKeys() {
+		if m, ok := returned[key.Name]; ok && !key.Revoked && now.Sub(key.AcceptedAt) < time.Since(m.seen) {
+			delete(returned, key.Name) // It has rejoined since it was last turned away.
+		}
+	}
 	for _, name := range slices.Sorted(maps.Keys(returned)) {
 		list = append(list, wording.RemovedMachineProblem(name, returned[name].address.String()))
 	}
-	snapshot, now := s.replica.Snapshot(), s.replica.Time()
 	_, _, hasLeader := s.replica.LeaderInfo()
 	for key := range snapshot.MemberKeys() {
 		if key.Revoked || key.Leaving {
