@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/internal/model"
 	"cube/scheduler"
 )
@@ -159,7 +160,23 @@ func nearestFilter(e *api.Explanation) api.Filter {
 	if e == nil || e.Nearest == nil {
 		return api.Filter{}
 	}
+	if e.Nearest.Kind == api.FilterTogether { // What counts is why the node can't run the whole job.
+		return cmp.Or(filterIn(e.Nearest.Seen), e.Nearest.Filter)
+	}
 	return e.Nearest.Filter
+}
+
+// filterIn returns the filter that a reason names, or the zero value.
+func filterIn(why api.Reason) api.Filter {
+	for _, p := range reason.Parts(why) {
+		switch {
+		case p.Is(reason.TogetherTask):
+			return filterIn(api.Reason(p.Args[1]))
+		case p.Is(reason.Unplaced):
+			return api.Filter{Kind: api.FilterKind(p.Args[0]), Name: p.Args[1]}
+		}
+	}
+	return api.Filter{}
 }
 
 // worstLoss returns the node whose loss would leave the least free capacity on the other nodes.

@@ -34,7 +34,7 @@ func Outages(s State, jobs iter.Seq[*api.Job], simulations int, o scheduler.Opti
 	o.MaxPlacements, o.Cache = 0, &scheduler.Cache{}
 	for _, node := range slices.Sorted(maps.Keys(found))[:min(len(found), simulations)] {
 		d := base.fork()
-		d.State = recovered{s, func(from, _ string) bool { return from == node }}
+		d.recover(func(from, _ string) bool { return from == node })
 		findStuck(d, node, found[node], o)
 	}
 	return found
@@ -149,6 +149,31 @@ type recovered struct {
 	isFree func(node, job string) bool
 }
 
+// recover assumes that state. The volumes' old copies on other nodes are no obstacle, since a restore replaces them.
+func (d *draft) recover(isFree func(node, job string) bool) {
+	r := recovered{d.State, isFree}
+	d.State = r
+	for i, n := range d.nodes {
+		isOld := func(v api.NodeVolume) bool {
+			home := r.freedHome(v.Name)
+			return home != "" && home != n.ID
+		}
+		if slices.ContainsFunc(n.Volumes, isOld) {
+			d.nodes[i] = new(*n)
+			d.nodes[i].Volumes = slices.DeleteFunc(slices.Clone(n.Volumes), isOld)
+		}
+	}
+}
+
+// freedHome returns the node that a job's own volume is no longer tied to, or "".
+func (r recovered) freedHome(volume string) string {
+	v := r.State.OwnVolume(volume)
+	if home := v.Home(); home != nil && r.isFree(home.NodeID, r.VolumeData(home.NodeID, volume).Job) {
+		return home.NodeID
+	}
+	return ""
+}
+
 // VolumeBindings implements scheduler.State.
 func (r recovered) VolumeBindings(owner, volume string) iter.Seq[api.VolumeBinding] {
 	all := slices.Collect(r.State.VolumeBindings(owner, volume))
@@ -157,11 +182,10 @@ func (r recovered) VolumeBindings(owner, volume string) iter.Seq[api.VolumeBindi
 
 // OwnVolume implements scheduler.State.
 func (r recovered) OwnVolume(name string) api.Volume {
-	v := r.State.OwnVolume(name)
-	if home := v.Home(); home != nil && r.isFree(home.NodeID, r.VolumeData(home.NodeID, name).Job) {
+	if r.freedHome(name) != "" {
 		return api.Volume{}
 	}
-	return v
+	return r.State.OwnVolume(name)
 }
 
 // HostBindings implements scheduler.State.

@@ -40,13 +40,14 @@ type Step struct {
 // every instance due for replacement has stopped. That pass also includes jobs that lose instances, jobs with pending
 // evaluations and, if any capacity is freed, jobs blocked on resources.
 func Simulate(s State, steps []Step, o scheduler.Options) (*api.Simulation, error) {
+	d := newDraft(s)
 	if slices.ContainsFunc(steps, func(s Step) bool { return len(s.FailsOver) > 0 }) {
-		s = recovered{s, func(node, job string) bool {
+		d.recover(func(node, job string) bool {
 			frees := func(s Step) bool { return s.Down == node && slices.Contains(s.FailsOver, job) }
 			return slices.ContainsFunc(steps, frees)
-		}}
+		})
 	}
-	m := newSimulation(newDraft(s))
+	m := newSimulation(d)
 	before := slices.Clone(m.held)
 	for i := range steps {
 		if err := m.apply(&steps[i]); err != nil {

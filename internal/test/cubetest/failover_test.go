@@ -1,12 +1,14 @@
 package cubetest
 
 import (
+	"fmt"
 	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"cube/api"
 	"cube/internal/test/tier"
 )
 
@@ -148,7 +150,23 @@ func TestSuspendedMachineWakesAfterItsFailover(t *testing.T) {
 func TestEachMachineDiesInTurn(t *testing.T) {
 	tier.Slow(t)
 	withNight(t, 1, func(n *night) {
+		deploy := func(inWorker string) {
+			n.runOn(n.home(), api.DefaultNamespace, fmt.Sprintf(`job "shop" {
+				together = true
+				failover {}
+				%s
+				task "worker" {
+					driver = "fake"
+					%s
+				}
+			}`, writingTask("shop", "backup {}", ""), inWorker))
+		}
+		deploy(fmt.Sprintf("constraint {\nattribute = \"node.name\"\nvalue = %q\n}", n.home().Name))
+		n.expect(0, "cluster status", "can't run elsewhere: constraint")
+		deploy("")
 		for range 3 {
+			n.expect(0, "cluster status", "shop comes back by itself")
+			n.expect(0, "sim node-down "+n.home().Name, "2 instances moved")
 			n.powerOff(n.home())
 			n.pause(30)
 			n.awaitService(2 * time.Minute)
