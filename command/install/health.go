@@ -20,7 +20,7 @@ const (
 	healthInterval = 500 * time.Millisecond
 )
 
-const ifRemoved = "If it was removed, as by 'cube node recover', press Ctrl-C, and run this command again"
+const ifRemoved = "If it was removed, as by 'cube node recover', press Ctrl-C, run 'cube uninstall -force' there, and then this command again"
 
 // final marks a failure that won't pass.
 type final struct{ error }
