@@ -40,9 +40,11 @@ func TestWholeAppLosesEachMachine(t *testing.T) {
 }
 
 // forecast returns what the cluster says about the loss of each machine.
-func (a *wholeApp) forecast() []api.MachineLoss {
+func (s *site) forecast() []api.MachineLoss {
 	var status api.ClusterStatus
-	a.must(json.Unmarshal([]byte(a.shell("cube cluster status -json")), &status))
+	if err := json.Unmarshal([]byte(s.does("cluster", "status", "-json")), &status); err != nil {
+		s.t.Fatal(err)
+	}
 	return status.IfMachineDies.Machines
 }
 
@@ -113,9 +115,7 @@ func (a *wholeApp) lose(name string) api.MachineLoss {
 
 	asked, all := time.Now(), a.forecast()
 	forecast := all[slices.IndexFunc(all, func(m api.MachineLoss) bool { return m.Name == name })]
-	a.router.sh(a.t, "ip link delete %s", name)
-	victim.host.halt()
-	<-victim.done
+	a.powerOff(victim)
 
 	_, failures := a.withVisitors("until cube node status | grep -q ' " + name + " .* down '; do sleep 1; done; sleep 10")
 	stops := slices.ContainsFunc(forecast.Outages, func(o api.Outage) bool { return o.Site == "notes.test" })
@@ -135,6 +135,12 @@ func (a *wholeApp) lose(name string) api.MachineLoss {
 	a.t.Logf("the site works %s after '%s'", time.Since(began).Round(time.Second), command)
 	a.checkLoss(forecast, asked, seen, after)
 	return forecast
+}
+
+func (s *site) powerOff(p *process) {
+	s.router.sh(s.t, "ip link delete %s; ip neighbor flush dev lan", p.name) // The next boot has a new MAC address.
+	p.host.halt()
+	<-p.done
 }
 
 // checkLoss checks that the site still has all that the forecast has not put at risk.

@@ -126,12 +126,8 @@ func (a *wholeApp) startRegistry() {
 func (a *wholeApp) addMachine() {
 	a.started++
 	number := a.started
-	host := a.router.attach(a.t, fmt.Sprint("m", number), number)
-	host.disk = a.t.TempDir()
-	engine := host.startDocker(a.t, "--insecure-registry", privateRegistry)
-	awaitText(a.t, "Docker's log", "API listen on", engine.String)
-	host.sh(a.t, "echo secret | docker --config /run/logins login -u team --password-stdin %s", privateRegistry)
-	p := &process{name: host.name, exe: a.cube, host: host, bind: host.ip, dir: a.t.TempDir(), log: &lockedBuffer{}}
+	p := &process{name: fmt.Sprint("m", number), exe: a.cube, dir: a.t.TempDir(), log: &lockedBuffer{}}
+	a.powerOn(p, number, a.t.TempDir())
 	switch {
 	case number == 1:
 		p.args = []string{"-server", "-client", "-edge"}
@@ -152,6 +148,15 @@ func (a *wholeApp) addMachine() {
 			timeout 120 sh -c 'until [ $(cube cluster status -t {{.Healthy}}) = %d ]; do sleep 1; done'`,
 			p.name, len(a.servers)))
 	}
+}
+
+// powerOn boots a machine without its agent.
+func (a *wholeApp) powerOn(p *process, number int, disk string) {
+	p.host = a.router.attach(a.t, p.name, number)
+	p.host.disk, p.bind = disk, p.host.ip
+	engine := p.host.startDocker(a.t, "--insecure-registry", privateRegistry)
+	awaitText(a.t, "Docker's log", "API listen on", engine.String)
+	p.host.sh(a.t, "echo secret | docker --config /run/logins login -u team --password-stdin %s", privateRegistry)
 }
 
 // publishImages pushes small copies of our stand-ins for the official images, and leaves none on the machine.
