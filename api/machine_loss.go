@@ -40,6 +40,7 @@ type MachineLoss struct {
 	Outcome LossOutcome // the worst of all consequences
 	Alone   bool        `json:",omitempty"` // the cluster has no other working machine
 	Servers ServerLoss  `json:",omitempty"`
+	Freezes bool        `json:",omitempty"` // the other machines then freeze the jobs with failover
 	Edge    EdgeLoss    `json:",omitempty"`
 	Outages []Outage    `json:",omitempty"` // worst first; at most MaxOutages
 	// Unplaced is set if an instance would find no other node, although its task keeps running.

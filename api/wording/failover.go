@@ -15,9 +15,9 @@ import (
 // NoFailoverKey says where the key goes.
 func NoFailoverKey(j *api.Job) string {
 	if j.IsCompose() {
-		return "job " + j.Name + " has no failover. In a Compose file, add x-cube: {failover: {}} at the top"
+		return "it has no failover. In a Compose file, add x-cube: {failover: {}} at the top"
 	}
-	return "job " + j.Name + " has no failover {} block"
+	return "it has no failover {} block"
 }
 
 // FailoverNeeds describes a cluster with too few servers, or without a store.
@@ -87,7 +87,7 @@ func failoverLines(all []api.FailoverForecast) (lines []string) {
 	lacks := ""
 	for _, f := range all {
 		if f.Lacks != "" {
-			lacks = cmp.Or(lacks, "It takes a person, because "+f.Lacks+".")
+			lacks = cmp.Or(lacks, f.Job+" needs a person, because "+f.Lacks+".")
 			continue
 		}
 		loss := "" // An empty volume may just have got its first files.
@@ -121,7 +121,7 @@ func FailoverUnreadyProblem(job, node, lacks string) api.Problem {
 // FailoverBlockedProblem describes a job with the key that waits for a person.
 func FailoverBlockedProblem(job, nodeID, node, why string) api.Problem {
 	p := jobProblem(api.KindFailoverBlocked, job, "Can't come back by itself", "Its data is on "+node+", and "+why,
-		"Bring the machine back. "+LostMachineAdvice(node)+".")
+		"Cube keeps trying, so remove that cause, or bring the machine back. "+LostMachineAdvice(node)+".")
 	p.ID = p.Kind + "/" + job + "/" + nodeID
 	return p
 }
@@ -173,8 +173,9 @@ func FailedOverProblem(m *api.VolumeMove) api.Problem {
 func WithFailoverDone(p api.Problem, done []*api.VolumeMove) api.Problem {
 	var parts []string
 	for _, m := range done {
-		parts = append(parts, fmt.Sprintf("%s on %s, without at most %s of writes before %s", m.Volume.Name, m.ToName,
-			durationRoundedUp(m.Backup.Failover.AtMost), m.Backup.Failover.Until.UTC().Format("15:04:05 MST")))
+		loss := m.Backup.Failover
+		parts = append(parts, fmt.Sprintf("%s on %s, which may lack up to %s of writes since %s", m.Volume.Name,
+			m.ToName, durationRoundedUp(loss.AtMost), loss.Until.Add(-loss.AtMost).UTC().Format("15:04:05 MST")))
 		if m.Backup.Replace {
 			parts[len(parts)-1] += " (the old copy there is in the trash)"
 		}

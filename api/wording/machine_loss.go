@@ -52,6 +52,8 @@ func stopLines(m *api.MachineLoss) (lines []string) {
 	switch {
 	case m.Edge == api.EdgeLossOnly:
 		lines = append(lines, "All sites stop until you make another node an edge with 'cube node edge', and point DNS at it.")
+	case m.Freezes:
+		lines = append(lines, "The jobs with failover freeze, and their sites stop.")
 	case len(m.Outages)+len(m.Failover) == 0 && m.Recover == "":
 		lines = append(lines, "No task stops.")
 	case !slices.ContainsFunc(m.Outages, hasSite):

@@ -43,7 +43,7 @@ func (c *compose) readExtension() {
 			}
 			c.copySettings(c.job.block("failover", "", 0).named(key), limits)
 		default:
-			c.refuse(key, "only spread and failover are for the whole project: %s", moveToService)
+			c.refuse(key, "only spread and failover are for the whole project: correct the name, or %s", moveToService)
 		}
 	}
 }

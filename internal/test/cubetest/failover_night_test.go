@@ -367,7 +367,7 @@ func (n *night) dropOldCopies() {
 	n.pause(30)
 }
 
-var announcedLoss = regexp.MustCompile(nightVolume + ` on (\w+), without at most (\w+) of writes`)
+var announcedLoss = regexp.MustCompile(nightVolume + ` on (\w+), which may lack up to (\w+) of writes`)
 
 // checkAnnouncedLosses checks that the chat has heard of each failover, and of no smaller loss than the real one.
 func (n *night) checkAnnouncedLosses() {

@@ -44,7 +44,7 @@ func TestForecastOfALoss(t *testing.T) {
 	tier.Slow(t)
 	const noBackup = " loses everything: there is no good backup."
 	byHand := func(job string) string {
-		return "It takes a person, because job " + job + " has no failover {} block. data_" + job + noBackup
+		return job + " needs a person, because it has no failover {} block. data_" + job + noBackup
 	}
 	onB1, everywhere := preferring("b1"), "count = 3"
 	otherRoute := strings.Replace(shopRoute, "shop.test", "other.test", 1)

@@ -119,7 +119,9 @@ func (f *lossForecast) machines(nodeOf func(*fsm.Snapshot, *api.ServerStatus) st
 			i = len(all)
 			all = append(all, &api.MachineLoss{Name: server.Name})
 		}
-		all[i].Servers = serverLoss(f.Snapshot, f.status, server)
+		m := all[i]
+		m.Servers = serverLoss(f.Snapshot, f.status, server)
+		m.Freezes = m.Servers != "" && len(f.Leases()) > len(f.LeasesOn(m.NodeID))
 	}
 	return all
 }
