@@ -210,6 +210,12 @@ func (k *Keeper) enforce() {
 func (k *Keeper) note(server string, sent time.Duration, g lease.Grant) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	if g.Removed { // The agent would stop them too, but it may have exited along with its server.
+		for name := range k.volumes {
+			k.cfg.Writers.Kill(name)
+		}
+		return
+	}
 	defer k.changed.Notify()
 	if !g.Version.Before(k.latest.Version) {
 		k.latest = g

@@ -47,6 +47,7 @@ type Grant struct {
 	Voters    []string // the servers' IDs
 	Addresses []string // where they can be reached
 	Volumes   map[string]Verdict
+	Removed   bool // the node is no member anymore, so all of its volumes count as Replaced. Nothing else is set.
 	Down      bool // the servers may replace the node's instances
 }
 
@@ -119,4 +120,17 @@ func Serve(ctx context.Context, conn *identity.Conn, answer func(Renewal) (Grant
 			return
 		}
 	}
+}
+
+// Refuse closes the connection of a node that is no member. If it was one, it learns that first.
+func Refuse(ctx context.Context, conn *identity.Conn, removed bool) {
+	if !removed {
+		conn.Close()
+		return
+	}
+	answers := 0
+	Serve(ctx, conn, func(Renewal) (Grant, bool) {
+		answers++
+		return Grant{Removed: true}, answers == 1
+	})
 }

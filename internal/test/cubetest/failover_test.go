@@ -56,7 +56,7 @@ func TestMachineThatReturnsInTimeKeepsItsData(t *testing.T) {
 
 		n.powerOff(n.Servers[0])
 		n.pause(30)
-		n.expect(0, "cluster status", "would freeze the jobs with failover")
+		n.expect(0, "cluster status", "would freeze the jobs with failover", "s2  The jobs with failover freeze")
 		spare := n.Clients[slices.IndexFunc(n.Clients, func(m *Agent) bool { return m != first })]
 		n.expect(0, "node rename "+spare.Name+" s2") // The name says that they are one machine.
 		if s := n.cube("node drain -reboot -detach s2"); !strings.Contains(s.err, "would freeze the jobs") {
@@ -100,8 +100,11 @@ func TestFailoverKeepsToItsLimits(t *testing.T) {
 		n.expect(0, "cluster status", "Can't come back by itself", "max_loss is 2m")
 		n.expect(0, "node recover "+first.Name, "Restored volume "+nightVolume)
 		n.awaitService(time.Minute)
-		n.Net.Heal() // The removed machine's writer must stay frozen.
+		n.Net.Heal()
 		n.pause(30)
+		if n.keepers[first].Exist(nightVolume) {
+			n.fail("the removed machine's writer is still there")
+		}
 		n.heal()
 		n.pause(30)
 		const returned = "A removed machine is running"

@@ -17,6 +17,7 @@ import (
 	"cube/internal/protocol/address"
 	"cube/internal/protocol/generation"
 	"cube/internal/protocol/identity"
+	"cube/internal/protocol/lease"
 	"cube/internal/protocol/session"
 )
 
@@ -69,8 +70,9 @@ func (s *Service) serve(ctx context.Context, raw net.Conn, handler session.Handl
 		generation.Serve(ctx, conn, func(q generation.Query) generation.Answer { return s.answerQuery(conn.Peer, q) })
 	case conn.Protocol == identity.ProtocolLease:
 		// The certificate may have expired, because only a running agent renews it.
-		if m, _ := s.memberWithKey(api.RoleClient, conn.Peer.ID, conn.Peer.PublicKey); m == nil {
-			conn.Close()
+		m, revoked := s.memberWithKey(api.RoleClient, conn.Peer.ID, conn.Peer.PublicKey)
+		if m == nil {
+			lease.Refuse(untilClosed, conn, revoked != nil)
 			return
 		}
 		budget.Of(conn).Exempt()
