@@ -124,6 +124,8 @@ type night struct {
 	*operator
 	keepers map[*Agent]*keeperHost
 	healed  []func()
+
+	stalledUntil time.Time // Nothing ends a stall sooner.
 }
 
 const nightVolume = "shop_shop"
@@ -206,7 +208,10 @@ func (n *night) powerOff(m *Agent) {
 	}
 	n.strike(m, poweredOff)
 	n.keepers[m].Stop()
-	n.onHeal(func() { n.repair(m) })
+	n.onHeal(func() {
+		signal.Pause(context.Background(), time.Until(n.stalledUntil)) // The repair expects the machine to connect.
+		n.repair(m)
+	})
 }
 
 func (n *night) stopAgent(m *Agent) {
@@ -283,8 +288,10 @@ func (n *night) strikeAtRandom() {
 			n.powerOff(pick(n.r, n.Servers...))
 		},
 		func() {
-			n.tell("FAULT: the network of %s stalls", home.Name)
-			n.Net.Stall(home.IP, time.Duration(5+n.r.IntN(200))*time.Second)
+			d := time.Duration(5+n.r.IntN(200)) * time.Second
+			n.tell("FAULT: the network of %s stalls for %s", home.Name, d)
+			n.Net.Stall(home.IP, d)
+			n.stalledUntil = api.Latest(n.stalledUntil, time.Now().Add(d))
 		},
 		func() { n.suspend(home, time.Duration(5+n.r.IntN(200))*time.Second) },
 		n.loseStore,
