@@ -52,8 +52,8 @@ If all servers but one are lost, run the command as root on that one, name the o
 each. That server first goes on alone, and loses the changes that had not reached it. If several are left, but no
 majority, see 'cube operator raft recover -h'.
 
-If you press Ctrl-C, the leader goes on. Run the command again to remove the machine. In a script, give -machine-is-off, and
--accept-loss for each volume.`,
+If you press Ctrl-C, the leader goes on. Run the command again to remove the machine. In a script, give
+-machine-is-off, and -accept-loss for each volume.`,
 		Example: `
 $ cube node recover m2
 $ cube node recover -machine-is-off m2 -accept-loss data_db m2

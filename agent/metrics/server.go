@@ -35,7 +35,8 @@ func (e *Exporter) serverMetrics(ctx context.Context, s *scrape) error {
 // ownServerMetrics adds what describes one server. Its counters reset when it restarts.
 func ownServerMetrics(s *scrape, own *server.Server) {
 	_, leading, leaderKnown := own.Replica.LeaderInfo()
-	raft, state, plans := own.Replica.Raft(), own.Replica.Stats(), own.Scheduling.Stats()
+	raft, state := own.Replica.Raft(), own.Replica.Stats()
+	plans := own.Scheduling.Stats()
 	reports, entries := own.Dispatcher.ReportCounts()
 	imageBytes, imageLimit := own.Images.StoreSize()
 	s.gauge("cube_raft_applied_index", "Index of the last applied log entry.", float64(raft.AppliedIndex()))

@@ -154,7 +154,8 @@ func (m *Manager) Open() (silent time.Duration) {
 // Run keeps a Keeper running while the node has a lease or may get one, until ctx is done.
 func (m *Manager) Run(ctx context.Context) {
 	for m.cfg.Host != nil && ctx.Err() == nil {
-		needed, frozen, wanted := m.needed.Wait(), m.status.Frozen, false
+		needed, frozen := m.needed.Wait(), m.status.Frozen
+		var wanted bool
 		var news News
 		err := m.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) {
 			m.setFrozen(r, frozen)

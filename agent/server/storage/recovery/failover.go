@@ -71,7 +71,8 @@ func (f *failover) step(ctx context.Context) bool {
 			volumes[j] = append(volumes[j], l.Volume)
 		}
 	}
-	outlooks, due, outOfOrder := map[string]outlook{}, map[string]time.Time{}, map[string]time.Time{}
+	outlooks := map[string]outlook{}
+	due, outOfOrder := map[string]time.Time{}, map[string]time.Time{}
 	for j, names := range volumes {
 		if state.IsOutOfOrder(f.node, j) {
 			outOfOrder[j.Name] = api.Earliest(f.outOfOrder[j.Name], f.replica.Time())
