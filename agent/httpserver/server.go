@@ -15,6 +15,7 @@ import (
 	"cube/agent/watch"
 	"cube/api"
 	"cube/api/rest"
+	"cube/internal/lib/httpio"
 	"cube/internal/lib/sysmem"
 	"cube/internal/protocol/session"
 )
@@ -96,8 +97,15 @@ func (s *Server) routes() http.Handler {
 
 // forward sends requests to the leader unless they are local. The server that answers one passes it to next.
 func (s *Server) forward(local func(*http.Request) bool, next http.Handler) http.Handler {
-	return &forwarder{leadership: s.backend.Replica, transport: s.backend.Peers.Transport, local: local,
+	f := &forwarder{leadership: s.backend.Replica, transport: s.backend.Peers.Transport, local: local,
 		next: recheckToken(s.tokens(), next)}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if err := s.backend.Membership.CheckMember(); err != nil && !local(r) {
+			httpio.WriteError(w, err)
+			return
+		}
+		f.ServeHTTP(w, r)
+	})
 }
 
 func (s *Server) tokens() tokenVerifier { return serverTokens{s.backend.Access, s.backend} }

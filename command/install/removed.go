@@ -12,8 +12,7 @@ import (
 // listIDs prints the IDs of all servers and nodes. It fails on a server without a leader, and on a removed one.
 const listIDs = "cube operator raft list-peers -t '{{range .}}{{println .ID}}{{end}}'; cube node status -t '{{range .}}{{println .ID}}{{end}}'"
 
-// findRemoved returns the members that no server knows. It asks all of them, because machines that were given up
-// together may have come back as a majority of their own.
+// findRemoved returns the members that no server knows. It asks all of them, because any may be a removed one.
 func (in *Installer) findRemoved(ctx context.Context) []*Machine {
 	servers := where(in.Machines, func(m *Machine) bool { return m.ServerID != "" && m.running.Version != "" })
 	answers := make([]string, len(servers))

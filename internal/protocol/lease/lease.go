@@ -110,7 +110,7 @@ func Serve(ctx context.Context, conn *identity.Conn, answer func(Renewal) (Grant
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	c := newConn(conn)
-	for {
+	for ctx.Err() == nil {
 		var r Renewal
 		if c.SetDeadline(time.Now().Add(api.LeaseTerm)) != nil || c.read(&r) != nil {
 			return

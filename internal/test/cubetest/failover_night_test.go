@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -349,6 +350,46 @@ func (n *night) play(troubles int) {
 		n.checkAnnouncedLosses()
 		n.dropOldCopies()
 	}
+}
+
+// giveUpMost ends a night: the app's machine and two servers die, a person gives them up, and they all come back.
+func (n *night) giveUpMost() {
+	home, lost := n.home(), slices.Clone(n.Servers)
+	survivor := pick(n.r, lost...)
+	lost = append(slices.DeleteFunc(lost, func(m *Agent) bool { return m == survivor }), home)
+	for _, m := range lost {
+		n.powerOff(m)
+	}
+	n.healed = nil
+	n.pause(60)
+	n.consents = true
+	line := "node recover -accept-loss db-data_db -accept-loss " + nightVolume
+	for _, m := range lost {
+		line += " -machine-is-off " + m.Name + " " + m.Name
+	}
+	n.expect(0, line, "goes on alone")
+	n.awaitService(2 * time.Minute)
+	n.Net.Cut(home.IP, survivor.IP) // Only the servers can learn of their removal.
+	n.r.Shuffle(len(lost), func(i, j int) { lost[i], lost[j] = lost[j], lost[i] })
+	for _, m := range lost {
+		n.tell("%s comes back", m.Name)
+		if m == home {
+			m.Engine.Recover()
+		}
+		m.Return()
+		n.pause(pick(n.r, 0, 1, 20))
+	}
+	n.pause(120)
+	for _, m := range slices.DeleteFunc(lost, func(m *Agent) bool { return m == home }) {
+		if _, _, err := m.API().ListNodes(n.t.Context(), api.Query{}); !strings.Contains(fmt.Sprint(err), "removed") {
+			n.fail("%s doesn't say that it was removed: %v", m.Name, err)
+		}
+		_ = m.Stop() // The operator asks the first server that runs.
+	}
+	if n.keepers[home].Exist(nightVolume) || !n.serves() {
+		n.fail("want the app on another machine only:\n%s", n.cube("status").out)
+	}
+	n.expect(0, "cluster status", "1 of 1 voter healthy", "A removed machine is running")
 }
 
 // loseOneAgent checks that the app doesn't notice.

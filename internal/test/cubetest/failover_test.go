@@ -201,6 +201,11 @@ func TestOneCommandAfterTwoLostMachines(t *testing.T) {
 	})
 }
 
+func TestGivenUpServersStayGivenUp(t *testing.T) {
+	tier.Slow(t)
+	withNight(t, 1, func(n *night) { n.giveUpMost() })
+}
+
 func TestBadNightStory(t *testing.T) {
 	tier.Slow(t)
 	withNight(t, 2, func(n *night) { n.play(1) })

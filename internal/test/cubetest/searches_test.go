@@ -53,7 +53,12 @@ func TestBadHour(t *testing.T) {
 // chat has heard, or a person is needed. It also checks that a single agent causes neither a freeze nor a failover.
 func TestBadNight(t *testing.T) {
 	tier.Search(t, 100, func(t *testing.T, seed uint64) {
-		withNight(t, seed, func(n *night) { n.play(4) })
+		withNight(t, seed, func(n *night) {
+			n.play(4)
+			if seed%4 == 0 && !n.failed() {
+				n.giveUpMost()
+			}
+		})
 	})
 }
 

@@ -3,7 +3,6 @@ package membership
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -113,51 +112,6 @@ func (s *Service) stepDown() error {
 	}
 	s.replica.TransferLeadership()
 	return api.Errorf(api.CodeNotLeader, "server %s can only be removed once another server leads", s.replica.Name())
-}
-
-// WatchRemoval closes Left if this server is removed while it runs. It returns then, or when ctx is done. Raft doesn't
-// always deliver a removal, so a server without a leader asks the others. One that is started after its removal must
-// not exit over and over. It only turns users away, so that they ask another server.
-func (s *Service) WatchRemoval(ctx context.Context) error {
-	hadLeader, pause := false, time.Second
-	for {
-		changed := s.replica.LeaderChanged()
-		_, _, known := s.replica.LeaderInfo()
-		if known {
-			// This pause outlasts an election, and lets the response to the removal pass through this server.
-			hadLeader, pause = true, leaveTimeout
-			if !signal.Wait(ctx, changed, time.Time{}) {
-				return nil
-			}
-			continue
-		}
-		if !signal.Pause(ctx, pause) {
-			return nil
-		}
-		pause = leaveTimeout
-		_, _, known = s.replica.LeaderInfo()
-		if known || !s.revokedByPeers(ctx) {
-			continue
-		}
-		if hadLeader {
-			s.logger.Info("this server was removed from the cluster, shutting down")
-			s.leaveOnce.Do(func() { close(s.leaving) })
-			return nil
-		}
-		if !s.removed.Swap(true) {
-			s.logger.Error("refusing all users", "error", revokedError(api.RoleServer))
-		}
-	}
-}
-
-func (s *Service) revokedByPeers(ctx context.Context) bool {
-	return slices.ContainsFunc(s.replica.Servers(), func(peer raft.Server) bool {
-		if string(peer.ID) == s.replica.ID() {
-			return false
-		}
-		_, err := s.peers.Greet(ctx, string(peer.ID), string(peer.Address))
-		return api.CodeOf(err) == api.CodeNodeRemoved
-	})
 }
 
 func (s *Service) checkCanLeave() error {

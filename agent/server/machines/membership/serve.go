@@ -64,6 +64,8 @@ func (s *Service) serve(ctx context.Context, raw net.Conn, handler session.Handl
 			s.audit.RecordRefusal(api.AuditEntry{Action: "machine.connect", From: dispatcher.HostOf(raw.RemoteAddr()),
 				Detail: "TLS handshake failed"})
 		}
+	case s.CheckMember() != nil:
+		conn.Close()
 	case conn.Protocol == identity.ProtocolJoin:
 		s.serveJoin(untilClosed, conn)
 	case conn.Protocol == identity.ProtocolGeneration:
@@ -76,9 +78,9 @@ func (s *Service) serve(ctx context.Context, raw net.Conn, handler session.Handl
 			return
 		}
 		budget.Of(conn).Exempt()
+		ctx, release := s.whileMember(ctx)
+		defer release()
 		s.cfg.ServeLeases(ctx, conn)
-	case conn.Protocol == identity.ProtocolHTTP && s.removed.Load():
-		conn.Close()
 	case conn.Protocol == identity.ProtocolHTTP:
 		s.apiConns.deliver(ctx, conn)
 	default:

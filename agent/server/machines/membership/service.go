@@ -6,7 +6,6 @@ import (
 	"context"
 	"net"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -59,14 +58,17 @@ type Service struct {
 	copies         waitingCopies
 	returned       waitingCopies     // the removed members that have tried to connect
 	rebuilding     signal.Broadcast  // see ContinueAlone
-	removed        atomic.Bool       // see WatchRemoval
 	joinFailures   identity.Attempts // by address
 	renewals       identity.Attempts // by member ID; see auditRenewal
 	forwardedJoins chan struct{}     // a semaphore
 	waiting        replica.LeaderLocal[*waitingMachines]
 
-	leaving   chan struct{}
-	leaveOnce sync.Once
+	// See WatchRemoval.
+	asked       chan struct{}
+	membership  context.Context
+	markRemoved func()
+	leaving     chan struct{}
+	leaveOnce   sync.Once
 }
 
 // New returns the service. The caller must run AcceptConnections, WatchMembers, WatchRemoval and SaveGenerations,
@@ -74,10 +76,12 @@ type Service struct {
 func New(r *replica.Replica, roster *members.Roster, credentials *identity.Credentials, peers *peers.Service,
 	keyring *keyring.Service, audit *audit.Service, dispatcher *dispatcher.Service, images *images.Service, cfg Config,
 	logger hclog.Logger) *Service {
+	membership, markRemoved := context.WithCancel(context.Background())
 	return &Service{replica: r, roster: roster, credentials: credentials, peers: peers, keyring: keyring,
 		audit: audit, dispatcher: dispatcher, images: images, cfg: cfg, logger: logger,
 		acceptor: identity.NewAcceptor(credentials), apiConns: newAPIListener(cfg.Listener.Addr()),
-		forwardedJoins: make(chan struct{}, maxForwardedJoins), leaving: make(chan struct{})}
+		forwardedJoins: make(chan struct{}, maxForwardedJoins), leaving: make(chan struct{}),
+		asked: make(chan struct{}), membership: membership, markRemoved: markRemoved}
 }
 
 // Lead queues the machines that ask to join, and keeps Raft's configuration in line with the accepted servers.
