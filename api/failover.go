@@ -13,6 +13,8 @@ type Failover struct {
 	After time.Duration `json:",omitempty"`
 	// MaxLoss is the most writes that a recovery may lose without a person. Zero means DefaultMaxLoss.
 	MaxLoss time.Duration `json:",omitempty"`
+	// NoStandby keeps the job's PostgreSQL volumes from getting a Standby.
+	NoStandby bool `json:",omitempty"`
 }
 
 // FailoverLoss is what a failover has given up of a volume.

@@ -76,6 +76,7 @@ type JobOverview struct {
 	Parameterized *Parameterized  `json:",omitempty"`
 	Warnings      []Problem       `json:",omitempty"` // warnings about lost secrets, skipped launches, etc.
 	Refusals      []RefusalView   `json:",omitempty"` // see JobStatus.Refusals
+	Standbys      []StandbyStatus `json:",omitempty"` // see JobStatus.Standbys
 }
 
 // MaxShownSlots is the maximum number of slots that a JobOverview lists individually. Larger jobs only report counts.

@@ -134,7 +134,8 @@ func (s *JobSummary) Finished() bool {
 type JobSummary struct {
 	Name        string
 	Parent      string `json:",omitempty"` // the job that launched this one
-	OneOff      bool   `json:",omitempty"` // the job is a release step or a console
+	OneOff      bool   `json:",omitempty"` // the job is a release step, a console or a standby
+	Standby     bool   `json:",omitempty"` // it is the last of these
 	Type        JobType
 	Priority    int
 	Version     uint64
@@ -194,4 +195,6 @@ type JobStatus struct {
 	DataProblems []Problem `json:",omitempty"`
 	// RolledBack is the version that the current one has automatically rolled back, or 0.
 	RolledBack uint64 `json:",omitempty"`
+	// Standbys has an entry for each PostgreSQL with failover. A change doesn't end a query either.
+	Standbys []StandbyStatus `json:",omitempty"`
 }

@@ -57,6 +57,19 @@ func (m *MachineLoss) FailsOver(job string) bool {
 	return slices.ContainsFunc(m.Failover, func(f FailoverForecast) bool { return f.Job == job && f.Lacks == "" })
 }
 
+// Switches reports whether a task's standby would take over.
+func (m *MachineLoss) Switches(job, task string) bool {
+	return slices.ContainsFunc(m.Failover,
+		func(f FailoverForecast) bool { return f.Job == job && slices.Contains(f.Switching, task) })
+}
+
+// HasStandby reports whether a volume would lose no commit.
+func (m *MachineLoss) HasStandby(volume string) bool {
+	protects := func(s StandbyStatus) bool { return s.Volume == volume && s.Protects() }
+	return slices.ContainsFunc(m.Failover,
+		func(f FailoverForecast) bool { return slices.ContainsFunc(f.Standbys, protects) })
+}
+
 // MaxOutages is how many outages a MachineLoss lists.
 const MaxOutages = 200
 
@@ -99,6 +112,10 @@ type FailoverForecast struct {
 	After  time.Duration `json:",omitempty"` // how long Cube would wait; zero if the job has no failover
 	AtMost time.Duration `json:",omitempty"` // how many of the latest writes would be lost
 	Lacks  string        `json:",omitempty"` // why it would need a person; empty if it would not
+	// Standbys has an entry for each PostgreSQL. If all of the job's volumes are protected by one, After is zero.
+	Standbys []StandbyStatus `json:",omitempty"`
+	// Switching names the tasks whose standbys have their room reserved, and would take over.
+	Switching []string `json:",omitempty"`
 }
 
 // DataAtRisk is a volume or a host path, and how much of it would be lost right now.

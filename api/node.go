@@ -38,6 +38,7 @@ type Node struct {
 	Devices    []DeviceGroup `json:",omitempty"` // sorted by type and model
 	Volumes    []NodeVolume  `json:",omitempty"` // sorted by name
 	Trash      []TrashedCopy `json:",omitempty"` // oldest first
+	Standbys   []string      `json:",omitempty"` // the IDs of those that it has on its disk, sorted
 	Access     NodeAccess    `json:",omitzero"`
 	Edge       *EdgeInfo     `json:",omitempty"` // nil unless the node accepts traffic from outside the cluster
 	Tunnel     NodeTunnel    `json:",omitzero"`

@@ -41,6 +41,7 @@ type RecoveryAction string
 // The actions.
 const (
 	RecoverRestore RecoveryAction = "restore" // restore a backup
+	RecoverPromote RecoveryAction = "promote" // promote its standby, which may lack commits
 	RecoverSeed    RecoveryAction = "seed"    // start over from the project's files
 	RecoverEmpty   RecoveryAction = "empty"   // start empty, because it has no backup
 	RecoverDrop    RecoveryAction = "drop"    // leave it behind, because no instance waits for it
@@ -79,7 +80,10 @@ type RecoveryStep struct {
 }
 
 // Acts reports whether the step gives up the lost machine's copy of a volume that an instance waits for.
-func (s *RecoveryStep) Acts() bool { return s.Action == RecoverRestore || s.Releases() }
+func (s *RecoveryStep) Acts() bool { return s.Moves() || s.Releases() }
+
+// Moves reports whether the step is carried out with a VolumeMove.
+func (s *RecoveryStep) Moves() bool { return s.Action == RecoverRestore || s.Action == RecoverPromote }
 
 // Block leaves the step to the user.
 func (s *RecoveryStep) Block(problem string) { s.Action, s.Problem = RecoverBlocked, problem }

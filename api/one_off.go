@@ -8,9 +8,9 @@ import (
 	"cube/api/reason"
 )
 
-// OneOff marks a job that runs one container of its parent's task once: a release step, or a console for 'cube task
-// exec -fresh'. It is a batch job with a single task, which has the name of the parent's task. It gets at most one
-// allocation, and is never restarted or rescheduled.
+// OneOff marks a job that runs one container of its parent's task once: a release step, a standby, or a console for
+// 'cube task exec -fresh'. It is a batch job with a single task, which has the name of the parent's task. It gets at
+// most one allocation, and is never restarted or rescheduled.
 type OneOff struct {
 	Console bool   `json:",omitempty"` // the container only starts once a user has attached to it
 	Release bool   `json:",omitempty"` // the console runs the task's release step again
@@ -28,6 +28,8 @@ type OneOff struct {
 	Claimed NetworkNames `json:",omitzero"`
 	// Rehearsal is set for a console that runs the task's own program on a backup.
 	Rehearsal *RehearsalVolumes `json:",omitempty"`
+	// Standby is set if it runs a standby of the parent's database.
+	Standby *StandbyRun `json:",omitempty"`
 }
 
 // IsConsole reports whether j is the one-off job of a console. j may be nil.

@@ -151,6 +151,7 @@ const (
 	KindFailedOver      = "failed-over"
 	KindFailoverUnready = "failover-unready"
 	KindFailoverBlocked = "failover-blocked"
+	KindStandbyBehind   = "standby-behind"
 )
 
 // ProblemObject is the type of a problem's subject.

@@ -82,6 +82,8 @@ type VolumeView struct {
 	LastBackup LastBackup `json:",omitzero"`
 	// Rehearsals says when its backups were tried, and how that went.
 	Rehearsals Rehearsals `json:",omitzero"`
+	// Standby is only set for a PostgreSQL with failover.
+	Standby StandbyStatus `json:",omitzero"`
 	// Trash has the volume's earlier data on this node, oldest first. A deleted volume is listed while it has any.
 	Trash []TrashedCopy `json:",omitempty"`
 	// Kept, from CreateVolume, means that the new volume's directory already existed.
@@ -150,6 +152,8 @@ type VolumeMove struct {
 	// replaced. It may be empty, or the same as To. Such a move begins with MoveChecking.
 	// During MoveSwitched, the node puts the files in place.
 	Backup *VolumeRestore `json:",omitempty"`
+	// Promotion is set if the destination has the data already, as the volume's standby.
+	Promotion Promotion `json:",omitempty"`
 	// Warnings is only set in the answer to the request that starts a restore.
 	Warnings []Problem `json:",omitempty"`
 }

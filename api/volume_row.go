@@ -18,6 +18,7 @@ type Volume struct {
 	Found bool `json:",omitempty"`
 	// LastUse is how the owner used a VolumePerNode until it was purged. Other volumes have bindings for that.
 	LastUse VolumeUse `json:",omitzero"`
+	Standby Standby   `json:",omitzero"`
 }
 
 // VolumeLabel says whose data a volume holds. Nodes and backups keep it too, for servers that have lost their state.
@@ -68,6 +69,7 @@ const (
 	CopyCurrent     CopyState = "current"     // tasks use it
 	CopyMissing     CopyState = "missing"     // it is gone, emptied or swapped, and tasks wait for it
 	CopyIncoming    CopyState = "incoming"    // a VolumeMove fills it
+	CopyStandby     CopyState = "standby"     // it follows the home, or is about to be discarded; see Standby
 	CopyReplaced    CopyState = "replaced"    // the volume has gone on without it
 	CopyConflicting CopyState = "conflicting" // it has turned up beside another, and may be newer
 	CopyTrashed     CopyState = "trashed"     // see TrashedCopy

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -32,6 +33,8 @@ type Client struct {
 	id          string        // node ID
 	incarnation uint64        // random value that changes on every agent start
 	started     chan struct{} // see Client.Started
+
+	shuttingDown atomic.Bool // see Client.StopForShutdown
 
 	dir  *state.Dir // nil if Config.Ephemeral is set, as is the next
 	save *state.Saver
@@ -130,6 +133,12 @@ func (c *Client) completeNode(n *api.Node) {
 	n.BootID = c.cfg.BootID
 	n.Network = c.link.ClusterState().Network
 	c.leases.Fingerprint(n)
+	if c.cfg.Volumes != nil && n.Attributes[api.AttributeLease] != "" {
+		n.Attributes[api.AttributeStandby] = "true"
+	}
+	if c.shuttingDown.Load() {
+		n.Attributes[api.AttributeShuttingDown] = "true"
+	}
 	if c.cfg.EdgeProcess != nil {
 		c.cfg.EdgeProcess.Fingerprint(n)
 	}

@@ -69,7 +69,12 @@ func (c *Client) Waiting(ctx context.Context) []string {
 
 // StopForShutdown stops all instances as their tasks say, because the machine is going down. They start again with the
 // next agent. Call it while Run is running.
-func (c *Client) StopForShutdown(ctx context.Context) error { return c.shutdown.Run(ctx, c.runner) }
+func (c *Client) StopForShutdown(ctx context.Context) error {
+	c.shuttingDown.Store(true)
+	c.node.Update()
+	c.link.RegisterIfChanged(c.node.Describe())
+	return c.shutdown.Run(ctx, c.runner)
+}
 
 // SetNodeSettings replaces the node's settings. In the background, the client then detects its devices and volumes, and
 // registers again if anything has changed. Running instances are not stopped, but they are checked against the new

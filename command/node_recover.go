@@ -233,6 +233,8 @@ func recoveryTexts(step *api.RecoveryStep) (action, lost string) {
 	case api.RecoverRestore:
 		return "restore to " + step.ToName, fmt.Sprintf("all writes since %s (%s ago)",
 			api.Latest(step.Until, step.Unchanged).UTC().Format("Jan 2 15:04:05 MST"), cli.Duration(step.Lost))
+	case api.RecoverPromote:
+		return "promote its standby on " + step.ToName, "the commits that the standby may lack"
 	case api.RecoverSeed:
 		return "start from " + step.Seed, "all that the program has changed"
 	case api.RecoverEmpty:
@@ -356,7 +358,11 @@ func (r *machineRecovery) follow(ctx context.Context, left *api.NodeRecovery) er
 			continue
 		}
 		r.step(step.Volume).Move = move
-		r.monitor.Log(true, cli.Printable("Restored volume "+step.Volume+" to "+move.ToName))
+		done := "Restored volume " + step.Volume + " to "
+		if move.Promotion != "" {
+			done = "Promoted the standby of volume " + step.Volume + " on "
+		}
+		r.monitor.Log(true, cli.Printable(done+move.ToName))
 	}
 	return nil
 }

@@ -27,8 +27,8 @@ func regainLeader(ctx context.Context, s *cli.Session, c api.Cluster) (rebuilt b
 
 // takeOver ends the hold of a server that goes on alone, and gives it the DNS records.
 func takeOver(ctx context.Context, s *cli.Session, c api.Cluster) error {
-	if !signal.Pause(ctx, time.Second) { // Its agent restarts.
-		return ctx.Err()
+	if err := awaitRestart(ctx, c); err != nil {
+		return err
 	}
 	if err := (&resumption{yes: true}).run(ctx, s, c); err != nil {
 		return err
@@ -46,4 +46,15 @@ func takeOver(ctx context.Context, s *cli.Session, c api.Cluster) error {
 		}
 	}
 	return nil
+}
+
+// awaitRestart waits until the server's agent is back, and leads.
+func awaitRestart(ctx context.Context, c api.Cluster) error {
+	giveUp := time.Now().Add(2 * time.Minute)
+	for signal.Pause(ctx, 200*time.Millisecond) {
+		if _, err := c.Health(ctx); err == nil || time.Now().After(giveUp) {
+			return err
+		}
+	}
+	return ctx.Err()
 }

@@ -77,7 +77,7 @@ $ cube task status web`,
 				sites = readSites(ctx, s, cluster, answered)
 			}
 			show.Jobs(s, read.Format(s), shown, sites)
-			if n := len(jobs) - len(shown); n > 0 {
+			if n := countRuns(jobs) - countRuns(shown); n > 0 {
 				s.Print("\n" + s.Style.Paint(cli.Faint, cli.CountOf(n, "earlier run")+" not shown. Use -all") + "\n")
 			}
 			printAllProblems(ctx, s, cluster, answered)
@@ -210,6 +210,7 @@ func printJob(s *cli.Session, f cli.Format, status *api.JobStatus, used show.Usa
 	show.AddInternalAddresses(&b, status)
 	show.AddPublicAddresses(&b, status)
 	show.AddHostAccess(&b, status.Job)
+	show.AddStandbys(&b, status)
 	s.Print(b.Render(s.Style))
 
 	if lines := notPlacedLines(f, status); len(lines) > 0 {
@@ -342,3 +343,13 @@ func addAPIRoles(b *cli.Block, j *api.Job) {
 
 // recentEvents is the number of events shown in the job status output. 'cube task timeline' shows the full list.
 const recentEvents = 5
+
+// countRuns leaves out the jobs of standbys, which nobody has run.
+func countRuns(jobs []*api.JobSummary) (n int) {
+	for _, j := range jobs {
+		if !j.Standby {
+			n++
+		}
+	}
+	return n
+}

@@ -36,6 +36,7 @@ func printBriefJob(s *cli.Session, f cli.Format, status *api.JobStatus, used sho
 		show.AddInternalAddresses(&b, status)
 	}
 	show.AddHostAccess(&b, j)
+	show.AddStandbys(&b, status)
 	addUnfinished(&b, status)
 	for _, t := range status.Autoscaling {
 		b.Add("Autoscaling", "%s: %s", t.Task, t.Policy)

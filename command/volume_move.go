@@ -145,6 +145,8 @@ func printMoveResult(ctx context.Context, m *wait.Monitor, cluster api.Cluster, 
 		if n, _, err := cluster.Node(ctx, move.From, api.Query{}); err == nil && n.Ineligible {
 			log(false, "Instances that use the volume remain stopped until you retry the move or make %s eligible", move.FromName)
 		}
+	case move.Promotion != "":
+		log(true, "Switched volume %s to its standby on %s. Cube now builds another standby", name, move.ToName)
 	default:
 		log(true, "Moved volume %s to %s (%s). Instances that write to the volume will now start on that node", name, move.ToName,
 			wording.Size(move.Total))

@@ -81,6 +81,7 @@ func printVolume(s *cli.Session, f cli.Format, v *api.VolumeView) {
 	}
 	b.Add("Size", "%s", show.VolumeSize(v))
 	b.Add("Backup", "%s", show.LastBackup(f, v))
+	b.AddIf("Standby", cli.Printable(v.Standby.Text))
 	b.Add("From", "%s", cli.Printable(show.VolumeSource(v)))
 	if !v.IsConfigured() {
 		b.Add("Created", "%s", f.Ago(v.Made.At))

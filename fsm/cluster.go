@@ -66,6 +66,7 @@ func (b *RaiseEpoch) apply(s *state, _ string) Result {
 	s.beginHold()
 	s.lockAfterRestore()
 	s.abandonMoves()
+	s.unconfirmStandbys()
 	s.markBackupsOutdated()
 	for _, j := range s.jobs.all() {
 		current := j.current()

@@ -120,6 +120,8 @@ var commandTypes = [...]commandType{
 	111: command[RecordDatabase]("record-database"),
 	112: command[ChangeLeases]("change-leases"),
 	113: command[SetRecovery]("set-recovery"),
+	114: command[ChangeStandby]("change-standby"),
+	115: command[PromoteStandby]("promote-standby"),
 }
 
 // commandType describes an implementation of Body.

@@ -162,7 +162,7 @@ func (t *tables) remainingOn(handle uint32, n *api.Node) (left remaining) {
 		switch {
 		case j.everyNode():
 			left.system++
-		case v == nil || !n.KeepsForReboot(v.job, t.names[a.task]):
+		case v == nil || !n.KeepsForReboot(v.job, t.names[a.task]) || t.awaitsSwitchover(&a):
 			left.others++
 		}
 	}

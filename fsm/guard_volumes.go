@@ -218,10 +218,19 @@ func (c *comparison) releases() {
 // restores finds the data that a new restore would replace.
 func (c *comparison) restores() {
 	for _, m := range c.after.volumes.moves {
-		if !m.IsRestore() || c.before.volumes.move(m.ID) != nil {
+		if c.before.volumes.move(m.ID) != nil {
 			continue
 		}
 		name := m.Volume.Name
+		if m.Promotion == api.PromotionAccepted {
+			c.lose(api.LossReplaced, m.From, name).Data.Lost = true
+			if c.before.Lease(m.From, name).State != LeaseExpired {
+				c.lose(api.LossSecondWriter, m.From, name)
+			}
+		}
+		if !m.IsRestore() {
+			continue
+		}
 		c.conflictingCopies(m)
 		c.newerBackup(m)
 		c.absentWriters(m.From, name)

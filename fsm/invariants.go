@@ -631,6 +631,9 @@ func (c *checker) volumeCopy(v *api.Volume, held *api.Copy) {
 	case api.CopyTrashed:
 		listed := func(t api.TrashedCopy) bool { return t.ID == held.ID }
 		c.that(n != nil && slices.ContainsFunc(n.Trash, listed), "no node reports %s", what)
+	case api.CopyStandby:
+		isLive := held.ID == v.Standby.ID && v.Home() != nil
+		c.that(isLive || (n != nil && slices.Contains(n.Standbys, held.ID)), "no node reports %s", what)
 	case api.CopyIncoming:
 		c.that(slices.Contains(c.s.volumes.locked(held.NodeID), v.Name), "no move fills %s", what)
 	}

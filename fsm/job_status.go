@@ -24,6 +24,7 @@ func (s *Snapshot) Summary(name string) api.JobSummary {
 	sum.Answering = int(t.answering)
 	sum.Failing = int(t.failing)
 	sum.OneOff = j.OneOff != nil
+	sum.Standby = j.StandbyRun() != nil
 	sum.Desired = s.desired(j, &t)
 	sum.Counts = api.PhaseCounts{
 		Queued:  max(0, sum.Desired-int(t.occupied)),

@@ -17,13 +17,17 @@ func (c *cluster) leaseNode(id string, volumes ...string) {
 	c.ok(&RegisterNode{Node: n, Ready: true})
 }
 
-// placeVault runs a job with failover, whose volume "safe" is on n8.
-func (c *cluster) placeVault() {
-	c.leaseNode("n8")
+func vaultJob() *api.Job {
 	j := withVolume("vault", 1, "safe", api.AccessSingleWriter)
 	j.Tasks[0].Volumes[0].Kind = api.VolumeOwn
 	j.Failover = &api.Failover{}
-	c.register(j)
+	return j
+}
+
+// placeVault runs a job with failover, whose volume "safe" is on n8.
+func (c *cluster) placeVault() {
+	c.leaseNode("n8")
+	c.register(vaultJob())
 	c.run("vault", 1, "n8")
 	c.leaseNode("n8", "safe")
 }

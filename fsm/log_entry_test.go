@@ -193,6 +193,8 @@ func everyCommand() []*Command {
 		&RecordVolumeLog{To: "/backups", Log: backupstate.Log{On: true}},
 		&AdvanceRollback{Copy: "1", Stage: RollbackConfirmed}, &RecordDatabase{Lineage: "1"},
 		&ChangeLeases{Node: "n1", Volumes: []string{"data"}, Step: LeaseFence},
+		&ChangeStandby{Volume: "data", Step: StandbyAdvance, Stage: api.StandbyJoining},
+		&PromoteStandby{Volume: "data", Promotion: api.PromotionFailover},
 		&SetRecovery{NodeID: "n1", Steps: []api.AcceptedStep{{Volume: "data"}}},
 		&RecordSignOfLife{Term: 2}, &RestoreVolume{From: "n1", To: "n2"},
 		&RecordRehearsal{Lineages: map[string]string{"data": "1"}},

@@ -25,5 +25,9 @@ var migrations = stored.Format{
 		stored.AddedOptional[api.Token]("Unverified"),
 		stored.Added[api.Job]("Failover"),
 		stored.Added[api.VolumeRestore]("Failover"),
+		stored.Added[api.Volume]("Standby"),
+		stored.Added[api.VolumeMove]("Promotion"),
+		stored.Added[api.OneOff]("Standby"),
+		stored.Added[api.Node]("Standbys"),
 	},
 }

@@ -12,7 +12,9 @@ import (
 // OneOffs returns the state of a job's release steps and consoles, newest first.
 func (t *tables) OneOffs(parent string) (runs []model.OneOffRun) {
 	for _, name := range t.jobs.launches.OneOffs(parent) {
-		runs = append(runs, t.oneOffRun(t.jobs.get(name)))
+		if j := t.jobs.get(name); j.current().StandbyRun() == nil {
+			runs = append(runs, t.oneOffRun(j))
+		}
 	}
 	return runs
 }
@@ -219,6 +221,9 @@ func (s *state) launchOneOff(child *api.Job, infix, who string) RegisteredJob {
 		child.Name = api.QualifiedName(namespace, stem+infix+s.text.Format(s.newID())[:digits])
 	}
 	r := s.registerJob(child, registration{cause: api.CauseLaunch, who: who})
+	for _, written := range child.WrittenVolumes() {
+		s.distrustStandby(written.Source)
+	}
 	if parent := s.jobs.get(child.Parent); child.OneOff.Exclusive && !s.fullyStopped(parent) {
 		s.evaluate(parent, api.CauseOneOff, "", nil)
 	}
@@ -226,7 +231,7 @@ func (s *state) launchOneOff(child *api.Job, infix, who string) RegisteredJob {
 }
 
 // expiredOneOffs returns the one-off jobs of parent that can be deleted. A console is deleted as soon as it has ended.
-// The latest release steps of each task are kept for their logs.
+// The latest release steps of each task are kept for their logs, and the latest job of a standby for its result.
 func (t *tables) expiredOneOffs(parent string) (names []string) {
 	const keptReleases = 3
 	seen := map[string]int{}
@@ -239,6 +244,16 @@ func (t *tables) expiredOneOffs(parent string) (names []string) {
 		}
 		if !kept && !run.Active {
 			names = append(names, run.Job.Name)
+		}
+	}
+	for _, name := range t.jobs.launches.OneOffs(parent) {
+		j := t.jobs.get(name)
+		standby := j.current().StandbyRun()
+		if standby == nil || t.oneOffRun(j).Active {
+			continue
+		}
+		if t.currentJob(parent) == nil || t.OwnVolume(standby.Mounts[0].Source).Standby.Job != name {
+			names = append(names, name)
 		}
 	}
 	return names

@@ -50,7 +50,8 @@ func (t *tables) mayBeRecovered(a *allocation) bool {
 		return false
 	}
 	j, task := t.jobs.get(t.names[a.job]), t.taskOf(a)
-	if task == nil || j.current().Stopped || j.current().OneOff != nil {
+	runsOnce := j.current().OneOff != nil && j.current().StandbyRun() == nil
+	if task == nil || j.current().Stopped || runsOnce {
 		return false
 	}
 	if a.slot >= j.count(a.task) || t.slotDone(j, a.task, a.slot) {

@@ -191,6 +191,7 @@ func otherTablesStory(t failer) *cluster {
 
 	c.placeVault()
 	c.stepLease(LeaseRecord, c.lastIndex())
+	c.giveVaultAStandby(untilSynchronous...)
 
 	c.volumeNodes("n1", "n2")
 	c.register(withVolume("db", 1, "data", api.AccessSingleWriter))

@@ -93,7 +93,7 @@ func (s *state) applyStatus(old allocation, st *model.AllocationStatus) {
 	}
 	if s.completesSlot(j, &a, st.Message) {
 		s.completeSlot(j, a)
-		if run := j.current(); run.OneOff != nil && !run.IsConsole() {
+		if run := j.current(); run.OneOff != nil && !run.IsConsole() && run.StandbyRun() == nil {
 			s.releaseSucceeded(run)
 		} else if run.IsConsole() && run.OneOff.Release {
 			s.releaseRepeated(run)

@@ -218,6 +218,9 @@ func (s *state) stepVolume(old api.Volume, e volume.Event) api.Volume {
 	}
 	s.touch(WatchKey{Table: TableVolumes})
 	s.resourcesFreed()
+	if was := old.Home(); v.Standby != (api.Standby{}) && was != nil && is.Copy != was.ID {
+		return s.leaveStandby(v, was)
+	}
 	return v
 }
 

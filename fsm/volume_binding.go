@@ -156,6 +156,7 @@ func (s *state) bind(job *api.Job, p *model.Placement) {
 		if v.Kind == api.VolumePerNode {
 			continue
 		}
+		s.doubtStandby(v, job.Task(p.Task))
 		b, _ := v.Locate(api.VolumeBinding{Job: job.VolumeOwner(), Task: p.Task, Slot: p.Slot,
 			Borrowed: r.Kind == api.VolumeBorrowed && v.Owner != job.VolumeOwner(), Use: task.UseOf(r.Source)})
 		// The placement may be for a release step or an older version, so prefer the use in the owner's current

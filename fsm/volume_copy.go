@@ -43,6 +43,7 @@ func (s *state) noteReport(node string, restored bool) {
 	}
 	for _, v := range s.volumes.volumesOnNode(node, "") {
 		v = s.stepVolume(v, volume.Trashed{Node: eventNode(n), IDs: trashed[v.ID]})
+		v = s.noteStandbys(v, node, n)
 		if !seen[v.ID] {
 			s.stepVolume(v, volume.Unseen{Node: node})
 		}

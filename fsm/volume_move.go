@@ -17,10 +17,13 @@ const keptVolumeMoves = 50
 // the instances that use them.
 type MoveVolume struct{ Volume, From, To string }
 
-func (c *MoveVolume) apply(s *state, _ string) Result {
+func (c *MoveVolume) apply(s *state, who string) Result {
 	r, err := s.PlanMove(c)
 	if err != nil {
 		return refused(s.index, err)
+	}
+	if promote := s.promotionFor(c); promote != nil {
+		return promote.apply(s, who)
 	}
 	s.beginMoves(s.VolumeAt(c.From, c.Volume), s.newMove(c), r)
 	return s.done()
@@ -48,6 +51,10 @@ func (s *state) beginMove(v api.Volume, m *api.VolumeMove) {
 }
 
 func (s *state) stopForMove(m *api.VolumeMove) {
+	if m.Promotion != "" {
+		s.stopPrimary(m)
+		return
+	}
 	if !m.IsRestore() {
 		s.stopUsers(m.From, m.Volume.Name, reason.VolumeMovesTo.New(m.Volume.Name, m.ToName))
 		return
@@ -77,12 +84,18 @@ func (s *state) switchCopies(m *api.VolumeMove) {
 			s.stepVolume(other, volume.Unseen{Node: m.To})
 		}
 	}
+	if m.Promotion != "" {
+		v = s.endStandby(v, true) // Its node now reports it as the volume.
+	}
 	s.stepVolume(v, volume.Switched{Node: eventNode(to.node), ID: found.ID})
 	if m.From != m.To {
 		s.noteCopies(m.From) // The old home may be gone.
 	}
 	if m.IsRestore() {
 		s.noteRestore(m, refOf(&v))
+	}
+	if m.Promotion != "" {
+		s.handRoomOver(&v)
 	}
 }
 
@@ -153,6 +166,9 @@ func (c *AdvanceVolumeMove) apply(s *state, _ string) Result {
 
 // advanceMove stores a move at its next stage. failure only counts for api.MoveReverting.
 func (s *state) advanceMove(m api.VolumeMove, stage api.VolumeMoveStage, failure api.Reason) {
+	if stage == api.MoveReverting {
+		s.giveUpPromotion(&m)
+	}
 	m.Stage = stage
 	switch stage {
 	case api.MoveReverting:
@@ -198,6 +214,9 @@ func (t *tables) mayAdvanceAlone(m *api.VolumeMove, to api.VolumeMoveStage) bool
 		// The source node must be ready. If the node is down, its instances may still be writing to the volume even
 		// though they are marked lost.
 		n, ok := t.nodes.get(m.From)
+		if m.Promotion != "" { // Without its standby, the primary acknowledges nothing.
+			return m.Cancelable() && (!t.controls(m.From) || t.volumeUsers(n.handle)[m.Volume.Name] == api.VolumeUsers{})
+		}
 		sourceReady := ok && n.node.Status == api.NodeReady
 		return m.Cancelable() && sourceReady && t.volumeUsers(n.handle)[m.Volume.Name] == api.VolumeUsers{}
 	case api.MoveSwitched:
@@ -218,6 +237,7 @@ func (s *state) abandonMoves() {
 	for _, old := range s.volumes.moves {
 		if !old.Ended() {
 			m := *old
+			s.giveUpPromotion(&m)
 			m.Stage = api.MoveFailed
 			m.Failure = reason.VolumeRestored.New()
 			s.abandonCopy(&m)
@@ -303,6 +323,9 @@ func (s *state) restoreVolumeMove(r *reader) {
 func (t *tables) PlanMove(c *MoveVolume) (Relocation, error) {
 	if err := t.checkMove(c); err != nil {
 		return Relocation{}, err
+	}
+	if t.promotionFor(c) != nil { // The standby has reserved its room.
+		return Relocation{To: c.To}, nil
 	}
 	v := t.VolumeAt(c.From, c.Volume)
 	r, err := t.relocation(v, c.To, "")

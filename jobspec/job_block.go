@@ -111,6 +111,9 @@ func (p *parser) readJobSettings(b *body, j *api.Job) {
 		j.Failover = &api.Failover{}
 		r.positiveDuration("after", &j.Failover.After, "use the default")
 		r.positiveDuration("max_loss", &j.Failover.MaxLoss, "use the default")
+		standby := true
+		r.boolean("standby", &standby)
+		j.Failover.NoStandby = !standby
 	})
 	b.singleBlock("parameterized", func(r *body) {
 		j.Parameterized = &api.Parameterized{}

@@ -21,6 +21,9 @@ func (c *reconciler) evicting(row *model.AllocationRow) *api.Node {
 	if n.AwaitsReboot() && n.KeepsForReboot(c.state.JobVersion(row.Job, row.Version), row.Task) {
 		return nil
 	}
+	if c.state.AwaitsSwitchover(row.ID) {
+		return nil
+	}
 	return n
 }
 

@@ -79,6 +79,8 @@ type State interface {
 	Completed(job, task string, version uint64, slot uint32) bool
 	// Deployment returns the deployment for the job's current version, or nil if there is none.
 	Deployment(job string) *model.Deployment
+	// AwaitsSwitchover reports whether a drain leaves an instance alone, because its standby is going to take over.
+	AwaitsSwitchover(id api.ID) bool
 	// OneOffs returns the state of the job's release steps and consoles.
 	OneOffs(job string) []model.OneOffRun
 	// PortHeld reports whether a host port is in use on the node with the given ordinal.

@@ -46,6 +46,7 @@ import (
 	"cube/agent/server/storage/backup"
 	"cube/agent/server/storage/recovery"
 	"cube/agent/server/storage/snapshots"
+	"cube/agent/server/storage/standby"
 	"cube/agent/server/storage/volumebackup"
 	"cube/agent/server/storage/volumes"
 	"cube/agent/server/workloads/autoscale"
@@ -92,6 +93,7 @@ type Server struct {
 	Notify        *notify.Service
 	Backups       *backup.Service
 	VolumeBackups *volumebackup.Service
+	Standbys      *standby.Service
 	Recovery      *recovery.Service
 	Nodes         *nodes.Service
 	Rebalance     *rebalance.Service
@@ -176,6 +178,9 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 	s.VolumeBackups.Volumes = s.Volumes
 	s.VolumeBackups.Restic = c.Faults.Restic
 	s.Recovery = recovery.New(s.Replica, s.Dispatcher, s.Leases, s.Volumes, s.VolumeBackups)
+	s.Standbys = standby.New(s.Replica, s.Dispatcher,
+		standby.Config{Missing: s.Recovery.Missing, MissingImage: s.Images.MissingImage})
+	s.Volumes.StandbyStatus = s.Standbys.Status
 	s.Nodes = nodes.New(s.Replica, s.Roster, s.Dispatcher, s.Membership)
 	s.Autoscale = autoscale.New(s.Replica, s.Dispatcher, c.Logger)
 	s.Deployments = deployments.New(s.Replica, s.Ingress.ReadRequestSamples)
@@ -194,7 +199,7 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 	s.Status = status.New(s.Replica, s.Roster, s.Peers, s.Dispatcher, s.Scheduling,
 		s.Images, s.Ingress, s.Membership, status.Config{
 			Reporters: []status.Reporter{s.Backups, s.Notify, s.Refusals, s.Images, s.Membership, s.EdgeDNS,
-				s.Recovery},
+				s.Recovery, s.Standbys},
 			MeasureHost: c.MeasureHost, Stores: s.Backups.StoreFacts, Backups: s.Backups.BackupStatus,
 			Failover: s.Recovery.Forecast, ManagesVisitors: s.EdgeDNS.ManagesVisitors,
 			Announce: s.Notify.Announce, DataDir: c.DataDir, Dev: c.Dev})

@@ -145,6 +145,7 @@ var rules = map[string]Rule{
 	api.KindFailedOver:      {w, 0, 0, 0, nil, 0},
 	api.KindFailoverUnready: {w, 0, Long, 0, nil, 0}, // A first backup takes a while.
 	api.KindFailoverBlocked: {e, Brief, Short, 0, nil, 0},
+	api.KindStandbyBehind:   {w, 0, Long, 0, []Cause{OwnMachine}, 0},
 	api.KindBackupGap:       {w, 0, 0, 0, nil, 0},
 
 	api.KindImageDenied: warning, "edge-dns": warning, "edge-address": warning, "copied-machine": warning,

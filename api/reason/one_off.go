@@ -6,6 +6,7 @@ import "time"
 const (
 	ReleaseOf          = Args2[string, uint64]("release-of")          // job, version
 	ConsoleOf          = Args2[string, uint64]("console-of")          // job, version
+	StandbyOf          = Args2[string, uint64]("standby-of")          // job, version
 	RehearsalOf        = Args2[string, uint64]("rehearsal-of")        // job, version
 	AwaitRelease       = Args1[string]("await-release")               // task
 	NotReleased        = Args1[string]("not-released")                // task

@@ -68,8 +68,9 @@ const (
 	VolumeStays     = Args2[string, Reason]("volume-stays")    // the other volume, why its move failed
 	VolumeCancelled = Args1[string]("volume-cancelled")        // user
 	VolumeRestored  = Plain("volume-restored")
-	VolumeNodeBack  = Args1[string]("volume-node-back") // node
-	VolumeNodeLost  = Args1[string]("volume-node-lost") // node
+	VolumeSwitches  = Args2[string, string]("volume-switches") // volume, node
+	VolumeNodeBack  = Args1[string]("volume-node-back")        // node
+	VolumeNodeLost  = Args1[string]("volume-node-lost")        // node
 
 	VolumeEmpty    = Args2[string, string]("volume-empty")                     // volume, node with data
 	VolumeOfJob    = Args2[string, string]("volume-of-job")                    // volume, job

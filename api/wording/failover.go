@@ -86,8 +86,14 @@ func FailoverWarnings(jobs []*api.Job, missing string) (warnings []api.Problem) 
 func failoverLines(all []api.FailoverForecast) (lines []string) {
 	lacks := ""
 	for _, f := range all {
+		for _, s := range f.Standbys {
+			lines = append(lines, standbyLine(s))
+		}
 		if f.Lacks != "" {
 			lacks = cmp.Or(lacks, f.Job+" needs a person, because "+f.Lacks+".")
+			continue
+		}
+		if f.After == 0 {
 			continue
 		}
 		loss := "" // An empty volume may just have got its first files.
@@ -163,8 +169,12 @@ func WithFailoverAhead(p api.Problem, n *api.Node, plans []FailoverAhead, others
 
 // FailedOverProblem describes a failover from a node that has stayed up.
 func FailedOverProblem(m *api.VolumeMove) api.Problem {
-	return WithFailoverDone(rated(api.Problem{Kind: api.KindFailedOver, Job: m.Backup.Job, NodeID: m.From,
-		Object: api.ProblemVolume, Name: m.Volume.Name, Summary: "Volume was recovered from its backup",
+	summary := "Volume has switched to its standby"
+	if m.IsRestore() {
+		summary = "Volume was recovered from its backup"
+	}
+	return WithFailoverDone(rated(api.Problem{Kind: api.KindFailedOver, Job: m.Volume.Label.Owner, NodeID: m.From,
+		Object: api.ProblemVolume, Name: m.Volume.Name, Summary: summary,
 		Reason: "Its directory on " + m.FromName + " was out of use.", Hint: "Check the disks of " + m.FromName + "."}),
 		[]*api.VolumeMove{m})
 }
@@ -173,6 +183,10 @@ func FailedOverProblem(m *api.VolumeMove) api.Problem {
 func WithFailoverDone(p api.Problem, done []*api.VolumeMove) api.Problem {
 	var parts []string
 	for _, m := range done {
+		if !m.IsRestore() {
+			parts = append(parts, m.Volume.Name+" from its standby on "+m.ToName+", which has every commit")
+			continue
+		}
 		loss := m.Backup.Failover
 		parts = append(parts, fmt.Sprintf("%s on %s, which may lack up to %s of writes since %s", m.Volume.Name,
 			m.ToName, durationRoundedUp(loss.AtMost), loss.Until.Add(-loss.AtMost).UTC().Format("15:04:05 MST")))

@@ -6,6 +6,7 @@ import "cube/api/reason"
 var oneOffTexts = map[reason.Kind]string{
 	reason.ReleaseOf:          "release step of {1} version {2}",
 	reason.ConsoleOf:          "fresh container of {1} version {2}",
+	reason.StandbyOf:          "standby of {1} version {2}",
 	reason.RehearsalOf:        "backup rehearsal of {1} version {2}",
 	reason.AwaitRelease:       "waiting for the release step of {1}",
 	reason.NotReleased:        "the release step of {1} has not succeeded",

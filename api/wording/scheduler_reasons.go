@@ -65,6 +65,7 @@ var schedulerTexts = map[reason.Kind]string{
 	reason.VolumeStays:     "it must stay with volume {1}: {2}",
 	reason.VolumeCancelled: "cancelled by {1}",
 	reason.VolumeRestored:  "a snapshot was restored",
+	reason.VolumeSwitches:  "volume {1} switches to its standby on {2}",
 	reason.VolumeNodeBack:  "node {1} is back, so its data is not lost",
 	reason.VolumeNodeLost:  "node {1} is down",
 

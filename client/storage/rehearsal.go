@@ -121,9 +121,7 @@ func (s *Service) RehearsalMounts(r *launch.Request) (mounts []driver.Volume) {
 		return nil
 	}
 	for _, v := range r.Job.Rehearsal().Mounts {
-		mounts = append(mounts, driver.Volume{Name: v.Name, Path: filepath.Join(s.rehearsalDir(r.Main.ID), v.Source),
-			Destination: v.Destination, ReadOnly: v.Reads(), Source: v.Source, Subpath: v.MountedPath(),
-			NoCopy: !v.CopiesImage(), Own: true})
+		mounts = append(mounts, unlistedMount(v, filepath.Join(s.rehearsalDir(r.Main.ID), v.Source)))
 	}
 	return mounts
 }

@@ -31,6 +31,8 @@ func (s *Service) Volume(ctx context.Context, change model.VolumeChange) (*model
 	switch change.Step {
 	case model.VolumeCheckSeed:
 		return s.checkSeed(ctx, change)
+	case model.VolumeLead, model.VolumeFollow, model.VolumePromote, model.VolumeDismiss:
+		return s.changeStandby(ctx, change)
 	case model.VolumeCompare:
 		v := s.cfg.Node.Describe().Volume(change.Name)
 		same := v != nil && v.ID == change.Copy && s.cfg.Volumes.IsUnchanged(ctx, v.Path, change.Request)
@@ -204,6 +206,9 @@ func (s *Service) AdmitVolumeData(r *launch.Request, t *api.Task) error {
 			continue
 		}
 		err := s.cfg.Volumes.AdmitStart(v.Source, r.Job.ForSlot(v.Slot).BacksUp(v.Source))
+		if err == nil && (r.Job.IsDatabase(t.Name) || r.Job.OneOff != nil) && v.OneWriter() {
+			err = s.cfg.Volumes.ClearForeignSettings(v.Source)
+		}
 		refusal = cmp.Or(refusal, err)
 	}
 	if refusal != nil {

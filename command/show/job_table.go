@@ -30,7 +30,11 @@ func Jobs(s *cli.Session, f cli.Format, jobs []*api.JobSummary, sites map[string
 	for _, j := range jobs {
 		urls := sites[j.Name]
 		first := strings.Join(urls[:min(len(urls), 1)], "")
-		t.Add(j.Name, string(j.Type), strconv.Itoa(j.Priority), j.Status, RunningOf(j), f.Ago(j.SubmittedAt), first)
+		kind := string(j.Type)
+		if j.Standby {
+			kind = "standby"
+		}
+		t.Add(j.Name, kind, strconv.Itoa(j.Priority), j.Status, RunningOf(j), f.Ago(j.SubmittedAt), first)
 		for i := 1; i < len(urls); i++ {
 			if i == maxSites && !f.Verbose {
 				t.Continue(fmt.Sprintf("and %d more", len(urls)-i))

@@ -202,6 +202,8 @@ func VolumeMoveText(m *api.VolumeMove) string {
 	switch {
 	case m.Stage == api.MoveStopping:
 		return "waiting for instances to stop using the volume"
+	case m.Promotion != "" && m.Stage != api.MoveReverting:
+		return "promoting the standby on " + m.ToName
 	case m.Stage == api.MoveChecking && !m.IsRestore():
 		return "waiting for the restore that it goes along with"
 	case m.Stage == api.MoveCopying && m.Received:
@@ -224,4 +226,11 @@ func VolumeMoveText(m *api.VolumeMove) string {
 		return "switching to the restored files"
 	}
 	return fmt.Sprintf("copying, %d%% of %s", 100*m.Copied/m.Total, wording.Size(m.Total))
+}
+
+// AddStandbys adds a line for each of a job's databases that should have a standby.
+func AddStandbys(b *cli.Block, status *api.JobStatus) {
+	for _, s := range status.Standbys {
+		b.Add("Standby", "%s", cli.Printable(s.Volume+": "+s.Text))
+	}
 }

@@ -62,7 +62,7 @@ func ForVolumeMove(ctx context.Context, m *Monitor, cluster api.Cluster, move *a
 func ForReplay(ctx context.Context, s *cli.Session, m *Monitor, c api.Cluster, move *api.VolumeMove) error {
 	const interval = 500 * time.Millisecond
 	const maxDown = time.Minute
-	if move.Backup.Replay == "" || move.Failure != "" || !move.Ended() {
+	if !move.IsRestore() || move.Backup.Replay == "" || move.Failure != "" || !move.Ended() {
 		return nil
 	}
 	defer s.ShowWork(ctx, "waiting for PostgreSQL to start and replay its log")()

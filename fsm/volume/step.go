@@ -257,3 +257,49 @@ func (e HandedOver) apply(r *row) {
 type Purged struct{ Use api.VolumeUse }
 
 func (e Purged) apply(r *row) { r.LastUse = e.Use }
+
+// StandbyBegun gives the volume a standby, which has no files yet.
+type StandbyBegun struct {
+	Node    Node
+	ID      string
+	Primary api.Primary
+	Index   uint64 // of the log entry
+}
+
+func (e StandbyBegun) apply(r *row) {
+	r.Standby = api.Standby{ID: e.ID, Stage: api.StandbyCopying, Changed: e.Index, Primary: e.Primary}
+	r.add(e.Node.copy(e.ID, api.CopyStandby))
+}
+
+// StandbyChanged replaces what the row says about its standby, but not which copy that is.
+type StandbyChanged struct{ Standby api.Standby }
+
+func (e StandbyChanged) apply(r *row) { r.Standby = e.Standby }
+
+// StandbyEnded leaves the standby's copy to be discarded. With Keep, the row forgets the copy instead. A node's standby
+// that no row lists becomes a replaced copy.
+type StandbyEnded struct {
+	Keep  bool
+	Index uint64 // of the log entry
+}
+
+func (e StandbyEnded) apply(r *row) {
+	if c := r.StandbyCopy(); c != nil && e.Keep {
+		ended := c.ID
+		r.Copies = slices.DeleteFunc(r.Copies, func(c api.Copy) bool { return c.ID == ended })
+	}
+	r.Standby = api.Standby{Changed: e.Index, Primary: r.Standby.Primary}
+}
+
+// StandbysSeen is a node's report of all the standbys on its disk.
+type StandbysSeen struct {
+	Node string
+	IDs  []string
+}
+
+func (e StandbysSeen) apply(r *row) {
+	r.Copies = slices.DeleteFunc(r.Copies, func(c api.Copy) bool {
+		hasEnded := c.State == api.CopyStandby && c.ID != r.Standby.ID
+		return hasEnded && c.NodeID == e.Node && !slices.Contains(e.IDs, c.ID)
+	})
+}

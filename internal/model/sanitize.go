@@ -83,6 +83,10 @@ func SanitizeNode(n *api.Node) {
 		n.LowDisks[i].Use.Name = brief.Text(d.Use.Name, maxNodeLabel)
 	}
 	n.Trash = n.Trash[:min(len(n.Trash), api.MaxNodeVolumes)]
+	n.Standbys = n.Standbys[:min(len(n.Standbys), api.MaxNodeVolumes)]
+	for i, id := range n.Standbys {
+		n.Standbys[i] = brief.Text(id, maxNodeLabel)
+	}
 	for i, v := range n.Volumes {
 		n.Volumes[i].Replaces = v.Replaces[:min(len(v.Replaces), api.MaxReplaces)]
 	}

@@ -48,6 +48,14 @@ const (
 	VolumeLook VolumeStep = "look"
 	// VolumeLookAtHost sets VolumeDone.IsSQLite for the host path in VolumeChange.Subpath.
 	VolumeLookAtHost VolumeStep = "look-at-host"
+	// VolumeLead gives the PostgreSQL in a volume the settings of a StandbyOrder, or takes Cube's settings out.
+	VolumeLead VolumeStep = "lead"
+	// VolumeFollow does the same for a standby whose files have arrived.
+	VolumeFollow VolumeStep = "follow"
+	// VolumePromote makes a standby the volume that a move has delivered.
+	VolumePromote VolumeStep = "promote"
+	// VolumeDismiss puts a standby into the trash. With StandbyOrder.Keep, it becomes a replaced copy instead.
+	VolumeDismiss VolumeStep = "dismiss"
 )
 
 // VolumeChange asks a node to perform a step.
@@ -77,6 +85,34 @@ type VolumeChange struct {
 
 	Subpath string    `json:",omitempty"` // for VolumeLook
 	Seed    SeedQuery `json:",omitzero"`
+
+	Standby StandbyOrder `json:",omitzero"`
+}
+
+// StandbyOrder has what the steps for a standby need. VolumeChange.Copy is the ID of the home or of the standby.
+type StandbyOrder struct {
+	Number    OrderNumber `json:",omitzero"`
+	Directory string      `json:",omitempty"` // see api.Primary
+	// Settings and Rules are Cube's lines for postgresql.conf and pg_hba.conf. Passwords is a file for the standby.
+	Settings, Rules, Passwords string `json:",omitempty"`
+	// Files has the primary's own configuration, for the standby.
+	Files map[string][]byte `json:",omitempty"`
+	Keep  bool              `json:",omitempty"`
+}
+
+// OrderNumber names the state that an order follows from. A node rejects an order that is older than one that it has
+// carried out. It only remembers that while its agent runs, so it also rejects those for an earlier run.
+type OrderNumber struct {
+	Incarnation uint64 // see api.Node
+	Epoch       uint32
+	Index       uint64
+}
+
+// StandbyAnswer is what a node finds when it carries out a StandbyOrder.
+type StandbyAnswer struct {
+	Changed bool              `json:",omitempty"` // the database has to read its settings again
+	Files   map[string][]byte `json:",omitempty"` // from VolumeLead; see StandbyOrder
+	Foreign string            `json:",omitempty"` // likewise: a file of the volume that is outside the database
 }
 
 // SeedQuery asks a node about a volume's seed.
@@ -108,7 +144,8 @@ type VolumeDone struct {
 	HasFiles, IsFile bool // from VolumeLook; neither is set for what is missing or empty
 	IsSQLite         bool // the file is a SQLite database
 
-	Seed SeedAnswer `json:",omitzero"`
+	Seed    SeedAnswer    `json:",omitzero"`
+	Standby StandbyAnswer `json:",omitzero"`
 	// Unchanged, from VolumeCompare, means that the backup surely has all that is in the volume.
 	Unchanged bool `json:",omitempty"`
 }

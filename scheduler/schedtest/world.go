@@ -532,6 +532,9 @@ func (w *World) Quota(api.Root) api.QuotaStatus { return api.QuotaStatus{} }
 // OneOffs implements scheduler.State. Only the state machine launches one-off jobs.
 func (w *World) OneOffs(string) []model.OneOffRun { return nil }
 
+// AwaitsSwitchover implements scheduler.State.
+func (w *World) AwaitsSwitchover(api.ID) bool { return false }
+
 // bind binds p's slot to the volumes that its task writes to.
 func (w *World) bind(job *api.Job, p *model.Placement) {
 	for _, r := range job.BoundClaims(job.Task(p.Task).ForSlot(p.Slot)) {

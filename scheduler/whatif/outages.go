@@ -107,6 +107,7 @@ func findStuck(d *draft, node string, outages []api.Outage, o scheduler.Options)
 	if err := m.lose(node, "down", goesDown); err != nil {
 		return // unreachable: the node has instances
 	}
+	m.promoteStandbys()
 	for _, job := range m.affectedJobs() {
 		if j := d.Job(job); j != nil { // Only the final state matters, not the order of the starts.
 			d.jobs[job] = withoutDependencies(j)
@@ -183,7 +184,7 @@ func (r recovered) VolumeBindings(owner, volume string) iter.Seq[api.VolumeBindi
 // OwnVolume implements scheduler.State.
 func (r recovered) OwnVolume(name string) api.Volume {
 	if r.freedHome(name) != "" {
-		return api.Volume{}
+		return api.Volume{Standby: r.State.OwnVolume(name).Standby}
 	}
 	return r.State.OwnVolume(name)
 }

@@ -54,6 +54,7 @@ func Simulate(s State, steps []Step, o scheduler.Options) (*api.Simulation, erro
 			return nil, err
 		}
 	}
+	m.promoteStandbys()
 	o.MaxPlacements, o.Cache = 0, &scheduler.Cache{}
 	o.ReloadAtOnce = true
 	first := scheduler.Schedule(m.draft, m.evaluations(m.changed), o)
@@ -83,6 +84,7 @@ type simulation struct {
 	changed   []string              // names of changed jobs
 	leave     map[int]int           // number of displaced instances, by node ordinal
 	preempted map[api.ID]api.Reason // preemption reason for each instance
+	lost      []model.AllocationRow // instances on the nodes that are down
 }
 
 func newSimulation(d *draft) *simulation {
@@ -227,11 +229,12 @@ func (m *simulation) lose(id, how string, change func(*api.Node)) error {
 		if !row.Live() {
 			continue
 		}
-		if row.Desired == api.DesiredRun {
+		if row.Desired == api.DesiredRun && m.Job(row.Job).StandbyRun() == nil { // A primary goes on without its standby.
 			m.fates(row.Job)[row.ID] = losesNode
 			m.leave[node]++
 		}
 		if how == "down" {
+			m.lost = append(m.lost, row)
 			m.end(row, api.PhaseLost)
 			continue
 		}

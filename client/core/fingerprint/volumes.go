@@ -15,16 +15,18 @@ type Volumes interface {
 	FillSizes([]api.NodeVolume)
 	Missing(found []api.NodeVolume) (names []string)
 	Trash() []api.TrashedCopy
+	Standbys() (ids []string)
 }
 
 // foundVolumes is the result of the latest volume fingerprint.
 type foundVolumes struct {
-	list    []api.NodeVolume
-	shared  []api.SharedDirectory
-	trash   []api.TrashedCopy
-	restic  foundRestic
-	missing []string // configured volumes that are unavailable
-	problem string   // which volumes are unavailable, and why
+	list     []api.NodeVolume
+	shared   []api.SharedDirectory
+	trash    []api.TrashedCopy
+	standbys []string
+	restic   foundRestic
+	missing  []string // configured volumes that are unavailable
+	problem  string   // which volumes are unavailable, and why
 }
 
 // FingerprintVolumes detects the node's volumes and shared directories. The next call to Update publishes the result.
@@ -46,6 +48,7 @@ func (n *Node) FingerprintVolumes() {
 	}
 	found.restic = n.findRestic(n.volumes.restic) // Only this function writes n.volumes.
 	found.trash = n.cfg.Volumes.Trash()
+	found.standbys = n.cfg.Volumes.Standbys()
 	n.cfg.Volumes.FillSizes(found.list)
 	found.missing = n.cfg.Volumes.Missing(found.list)
 	n.mu.Lock()

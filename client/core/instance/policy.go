@@ -21,7 +21,7 @@ type Policy struct {
 	ScheduledRun     bool // see api.Job.RunsOnce; the servers replace it if it could not start
 	HasInputs        bool // see hasInputs
 	Exclusive        bool // a second copy of an instance could do harm
-	IsRelease        bool // it is a one-off job, but no console
+	IsRelease        bool // it is the one-off job of a release step
 	HasData          bool // it writes to a volume or a path on this node
 	RoutesEarly      bool // see model.RoutingEarly
 	CreatedVolumes   int  // how many of its volumes a node creates if it lacks them
@@ -74,7 +74,7 @@ func NewPolicy(j *api.Job, t *api.Task, moved bool) *Policy {
 			p.CreatedVolumes++
 		}
 	}
-	p.IsRelease = j.OneOff != nil && !j.IsConsole()
+	p.IsRelease = j.OneOff != nil && !j.IsConsole() && j.StandbyRun() == nil
 	p.MayComplete = j.MayComplete(t)
 	p.HasDependencies = len(t.DependsOn) > 0
 	p.HealthAwaited = j.Awaited(t.Name, api.DependHealthy)

@@ -20,6 +20,9 @@ func ConfigureOneOff(c *driver.Config, j *api.Job, session *driver.Console) {
 		return
 	}
 	c.NamesOf = j.Parent
+	if j.StandbyRun() != nil { // It only reserves its ports.
+		c.Ports = nil
+	}
 	if session != nil {
 		c.Console = session
 		if r := session.Request; len(r.Command) > 0 {
@@ -43,10 +46,14 @@ func oneOffEnv(j *api.Job) map[string]string {
 	}
 	env := map[string]string{"CUBE_JOB_NAME": api.ShortName(j.Parent),
 		"CUBE_ALLOC_INDEX": strconv.FormatUint(uint64(j.OneOff.Slot), 10)}
+	var mounts []api.VolumeRequest
 	if r := j.Rehearsal(); r != nil {
-		for _, v := range r.Mounts {
-			env["CUBE_VOLUME_"+api.VolumeKey(v.Name)] = v.Destination
-		}
+		mounts = r.Mounts
+	} else if r := j.StandbyRun(); r != nil {
+		mounts = r.Mounts
+	}
+	for _, v := range mounts {
+		env["CUBE_VOLUME_"+api.VolumeKey(v.Name)] = v.Destination
 	}
 	return env
 }

@@ -27,7 +27,11 @@ func (r *Loop) awaitsPredecessor(a *instance.Allocation) bool {
 		rivals := func(own, other api.VolumeRequest) bool {
 			return (stopping || own.OneWriter()) && rivalWriters(own, other)
 		}
-		if onHost || anyPair(t.Mounts(), r.volumesOf(old), rivals) {
+		held := r.volumesOf(old)
+		if standby := r.Job(old).StandbyRun(); standby != nil { // Its files have become the volume.
+			held = standby.Mounts
+		}
+		if onHost || anyPair(t.Mounts(), held, rivals) {
 			return true
 		}
 	}

@@ -117,15 +117,20 @@ func (s *Store) beginTransfer(c model.VolumeChange, accept func() error) (*trans
 func (s *Store) adopt(c model.VolumeChange, partial string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := os.Remove(s.path(c.Name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	return s.putInPlace(c.Name, newRecord(c), partial)
+}
+
+// putInPlace is adopt for a caller that holds s.mu.
+func (s *Store) putInPlace(name string, r record, files string) error {
+	if err := os.Remove(s.path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		// os.Remove fails on a non-empty directory, so existing data is never overwritten.
 		return err
 	}
-	if err := s.write(c.Name, newRecord(c)); err != nil {
+	if err := s.write(name, r); err != nil {
 		return err
 	}
-	delete(s.withdrawn, c.Name)
-	if err := os.Rename(partial, s.path(c.Name)); err != nil {
+	delete(s.withdrawn, name)
+	if err := os.Rename(files, s.path(name)); err != nil {
 		return err
 	}
 	return s.sync()
@@ -174,7 +179,7 @@ func (s *Store) discard(c model.VolumeChange) error {
 	if err := cmp.Or(incomingErr, stagedErr); err != nil || !s.createdBy(c) {
 		return err
 	}
-	c.NoUndo = true
+	c.NoUndo = !c.Standby.Keep
 	_, err := s.remove(c)
 	return err
 }

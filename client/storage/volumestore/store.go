@@ -31,6 +31,7 @@ const withdrawTime = 30 * time.Second
 //	.host-NAME       the record of a configured volume
 //	.removed-*/      data that is being deleted for good
 //	.trash/          data that was deleted or replaced
+//	.standbys/       copies that follow a database on another node
 //	.incoming-NAME/  data that is being received from another node
 //	.mount-NAME      the mount point that held the volume when it was last backed up
 //	.staged-NAME     a restore that replaces the volume's files; see phaseStaged for its later names
@@ -53,13 +54,15 @@ type Store struct {
 	incoming  map[string]*transfer   // the latest attempt to receive each volume
 	loaded    bool                   // true once all files in dir have been read
 	hadData   map[volumeID]time.Time // when files were last seen in each volume
+
+	orders map[string]model.OrderNumber // by volume: the latest for its primary or its standby
 }
 
 // New returns a Store for the statically configured volumes and those stored in dir. It doesn't access the disk; dir is
 // created along with the first volume.
 func New(dir string, static []api.NodeVolume, guard *Guard) *Store {
 	return &Store{dir: dir, static: static, guard: guard, made: map[string]record{}, hosted: map[string]record{},
-		withdrawn: map[string]time.Time{}, incoming: map[string]*transfer{}}
+		withdrawn: map[string]time.Time{}, incoming: map[string]*transfer{}, orders: map[string]model.OrderNumber{}}
 }
 
 // SetStatic replaces the statically configured volumes, in the Store and in its Guard. It doesn't touch their data.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"syscall"
 
+	"cube/api"
 	"cube/internal/lib/dirtree"
 )
 
@@ -26,6 +27,12 @@ func ListStored(dir string) (all []Stored) {
 	}
 	for _, t := range (&Store{dir: dir}).trash() {
 		all = append(all, Stored{Volume: t.Volume, Path: t.Path, Trashed: true})
+	}
+	s := &Store{dir: dir}
+	for _, id := range s.Standbys() {
+		t := api.TrashedCopy{Volume: "standby"}
+		_ = readRecord(s.standbyPath(id, trashRecord), &t) // An incomplete one has no record.
+		all = append(all, Stored{Volume: t.Volume, Path: s.standbyPath(id, trashData), Trashed: true})
 	}
 	return all
 }
@@ -47,5 +54,6 @@ func (s Stored) Erase() error {
 // RemoveIfEmpty removes a store's directory, unless it has any data or records.
 func RemoveIfEmpty(dir string) {
 	_ = syscall.Rmdir(filepath.Join(dir, trashDir))
+	_ = syscall.Rmdir(filepath.Join(dir, standbyDir))
 	_ = syscall.Rmdir(dir)
 }

@@ -114,7 +114,11 @@ func (s *Starter) configure(r *launch.Request, t *api.Task, p launch.Placement) 
 		return nil, launch.PermanentFailure(err)
 	}
 	cfg.DiscardsVolumes = r.Job.IsConsole() || !slices.Contains(t.ImageUsers(), r.Instance.Part)
-	cfg.Volumes = slices.Concat(cfg.Volumes, s.Images.ArtifactMounts(cfg.Job, t), s.Storage.RehearsalMounts(r))
+	standby, err := s.Storage.StandbyMounts(r)
+	if err != nil {
+		return nil, launch.PermanentFailure(err)
+	}
+	cfg.Volumes = slices.Concat(cfg.Volumes, s.Images.ArtifactMounts(cfg.Job, t), s.Storage.RehearsalMounts(r), standby)
 	if owner := t.NetworkOwner(); owner != "" {
 		cfg.NetworkOf = r.NetworkOf
 		if cfg.NetworkOf == "" {

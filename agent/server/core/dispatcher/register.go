@@ -185,7 +185,7 @@ func sameNode(known, claimed *api.Node) bool {
 		slices.EqualFunc(known.Volumes, claimed.Volumes, sameVolume) && known.Access.Equal(&claimed.Access) &&
 		reflect.DeepEqual(known.SharedDirectories, claimed.SharedDirectories) &&
 		slices.Equal(known.SpecialFiles, claimed.SpecialFiles) && slices.Equal(known.LowDisks, claimed.LowDisks) &&
-		slices.EqualFunc(known.Trash, claimed.Trash, sameTrashed)
+		slices.EqualFunc(known.Trash, claimed.Trash, sameTrashed) && slices.Equal(known.Standbys, claimed.Standbys)
 }
 
 func sameVolume(a, b api.NodeVolume) bool {

@@ -30,6 +30,8 @@ func CopyProblem(s *fsm.Snapshot, n *api.Node, v *api.NodeVolume) *api.Problem {
 		return nil
 	}
 	switch {
+	case v.State == api.CopyReplaced && !s.Held() && s.IsFormerPrimary(api.Copy{ID: v.ID, NodeID: n.ID}):
+		return nil // It is on its way to the trash.
 	case v.State.IsSpare():
 		row, _ := s.VolumeOfCopy(n.ID, v.Name, v.ID)
 		home := row.Home()

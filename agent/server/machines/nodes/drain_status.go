@@ -19,7 +19,7 @@ func DrainStatus(s *fsm.Snapshot, n *api.Node) *api.DrainStatus {
 	out.Stopped = view.StoppedByDrain(s, n)
 	out.Records = n.AwaitedRecords()
 	for row := range s.NodeRows(n.ID) {
-		if row.Live() && n.KeepsForReboot(s.JobVersion(row.Job, row.Version), row.Task) {
+		if row.Live() && stays(s, n, &row) {
 			out.Staying = append(out.Staying, api.InstanceName(row.Job, row.Task, row.Slot))
 		}
 	}
@@ -32,7 +32,7 @@ func DrainStatus(s *fsm.Snapshot, n *api.Node) *api.DrainStatus {
 		if !row.Live() || job == nil {
 			continue
 		}
-		if n.Drain.Drains(job.Type) && !n.KeepsForReboot(s.JobVersion(row.Job, row.Version), row.Task) {
+		if n.Drain.Drains(job.Type) && !stays(s, n, &row) {
 			out.Left = append(out.Left, drainProgress(s, job, &row))
 		}
 	}
@@ -41,6 +41,10 @@ func DrainStatus(s *fsm.Snapshot, n *api.Node) *api.DrainStatus {
 		return cmp.Or(cmp.Compare(len(a.Name), len(b.Name)), cmp.Compare(a.Name, b.Name)) // web[9] before web[10]
 	})
 	return out
+}
+
+func stays(s *fsm.Snapshot, n *api.Node, row *model.AllocationRow) bool {
+	return n.KeepsForReboot(s.JobVersion(row.Job, row.Version), row.Task) && !s.AwaitsSwitchover(row.ID)
 }
 
 func drainingInstance(s *fsm.Snapshot, row *model.AllocationRow) api.DrainingInstance {
@@ -66,6 +70,10 @@ func drainProgress(s *fsm.Snapshot, job *api.Job, row *model.AllocationRow) api.
 		i.Waits = i.Name + " is stopping"
 	case placed:
 		i.Waits = i.Name + " is " + ReplacementProgress(&successor, i.Node)
+	case s.AwaitsSwitchover(row.ID):
+		i.Waits = i.Name + " switches to its standby, once that has every commit"
+	case job.StandbyRun() != nil:
+		i.Waits = "a standby stops once its primary no longer waits for it"
 	case job.Type == api.JobBatch || job.Type == api.JobSysbatch:
 		i.Waits = "batch instances have until the deadline to finish"
 	case job.Type == api.JobSystem:

@@ -194,6 +194,7 @@ func filterNode(p *api.Permissions, v *api.NodeView) *api.NodeView {
 	v.Volumes = slices.DeleteFunc(slices.Clone(v.Volumes),
 		func(v api.NodeVolume) bool { return !view.SeesVolume(p, &v) })
 	v.SpecialFiles = nil
+	v.Standbys = nil
 	v.Installation = ""
 	v.Trash = view.FilterTrash(p, v.Trash)
 	hidden := func(name string) bool { return v.Volume(name) == nil }

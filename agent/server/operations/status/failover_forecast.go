@@ -18,7 +18,7 @@ func failoverOf(source FailoverSource, s *fsm.Snapshot, node, job string, outage
 	now time.Time) *api.FailoverForecast {
 	f := source(s, node, s.Job(job), now)
 	for _, o := range outages {
-		isOpen := f != nil && f.Lacks == "" && o.Job == job
+		isOpen := f != nil && f.Lacks == "" && o.Job == job && !slices.Contains(f.Switching, o.Task)
 		if isOpen && o.Outcome == api.LossStuck {
 			f.Lacks = wording.NoRoomForFailover(o.Outage)
 		}

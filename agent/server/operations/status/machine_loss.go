@@ -231,7 +231,7 @@ func (f *lossForecast) awaitsPerson(m *api.MachineLoss) bool {
 }
 
 func outcomeOf(m *api.MachineLoss, o outage) api.LossOutcome {
-	if o.Outcome == api.LossCommand && m.FailsOver(o.Job) {
+	if m.Switches(o.Job, o.Task) || (o.Outcome == api.LossCommand && m.FailsOver(o.Job)) {
 		return api.LossFailover
 	}
 	return o.Outcome
@@ -282,7 +282,7 @@ func (f *lossForecast) addDetails(m *api.MachineLoss) {
 			m.Unplaced = &l
 		}
 	}
-	m.Data = f.dataOn(n)
+	m.Data = slices.DeleteFunc(f.dataOn(n), func(d api.DataAtRisk) bool { return m.HasStandby(d.Volume) })
 	needsCommand := func(o api.Outage) bool { return o.Outcome == api.LossCommand }
 	if f.awaitsPerson(m) || slices.ContainsFunc(m.Outages, needsCommand) {
 		m.Recover = api.RecoverCommand(f.nameOrID(n))

@@ -71,7 +71,7 @@ func (p *pass) carryOut(ctx context.Context) error {
 			return err
 		}
 	}
-	starts := func(s *api.RecoveryStep) bool { return s.Action == api.RecoverRestore && s.Move == nil }
+	starts := func(s *api.RecoveryStep) bool { return s.Moves() && s.Move == nil }
 	refusal := p.forEach(ctx, starts, p.startRestore, failedJobs)
 	if refusal != nil && len(p.restores()) == 0 { // The machine may have turned out to be running.
 		return refusal
@@ -93,7 +93,7 @@ func (p *pass) carryOut(ctx context.Context) error {
 // restores returns those that have begun for this recovery, oldest first.
 func (p *pass) restores() []*api.VolumeMove {
 	return slices.DeleteFunc(slices.Clone(p.replica.Snapshot().VolumeMoves()), func(m *api.VolumeMove) bool {
-		return !m.IsRestore() || m.From != p.plan.NodeID || (m.StartedAt.Before(p.since) && !m.Cancelable())
+		return !recovers(m) || m.From != p.plan.NodeID || (m.StartedAt.Before(p.since) && !m.Cancelable())
 	})
 }
 
@@ -142,6 +142,16 @@ func (p *pass) forEach(ctx context.Context, selects func(*api.RecoveryStep) bool
 }
 
 func (p *pass) startRestore(ctx context.Context, step *api.RecoveryStep) (err error) {
+	if step.Action == api.RecoverPromote {
+		promote := &fsm.PromoteStandby{Volume: step.Volume, Promotion: api.PromotionAccepted}
+		_, err = p.replica.Apply(promote, replica.UserOrigin(auditlog.About(p.write, step.Volume, "")))
+		for _, m := range p.restores() {
+			if err == nil && m.Volume.Name == step.Volume {
+				step.Move = m
+			}
+		}
+		return err
+	}
 	request := api.VolumeRestoreRequest{To: step.To, LostNode: p.plan.NodeID, NotBefore: step.Until,
 		Instance: step.BackupOf, At: step.At, Backup: cmp.Or(step.Backup, "latest"), Failover: p.lost[step.Volume]}
 	step.Move, err = p.backups.RestoreVolume(ctx, api.NamespaceOf(step.Job)+":"+step.Volume, request, p.write)

@@ -60,6 +60,9 @@ func (s *Service) plansFor(reader *api.Permissions, state *fsm.Snapshot, node st
 		}
 		isListed := slices.ContainsFunc(plans, func(p wording.FailoverAhead) bool { return p.Job == j.Name })
 		if o.obstacle == "" && !isListed {
+			if s.volumes.StandbyStatus(state, state.VolumeAt(node, l.Volume)).Protects() && !o.renewing {
+				o.at = time.Time{}
+			}
 			plans = append(plans, wording.FailoverAhead{Job: j.Name, At: o.at, Renewing: o.renewing})
 		}
 	}
@@ -94,7 +97,8 @@ func failovers(reader *api.Permissions, state *fsm.Snapshot) (done []*api.Volume
 		}
 		isUndone := func(o *api.VolumeMove) bool { return o.Volume.Name == m.Volume.Name && o.From == m.To }
 		done = slices.DeleteFunc(done, isUndone)
-		if m.IsRestore() && m.Backup.Failover.AtMost > 0 && reader.Sees(m.Backup.Job) {
+		isRestored := m.IsRestore() && m.Backup.Failover.AtMost > 0 && reader.Sees(m.Backup.Job)
+		if isRestored || (m.Promotion == api.PromotionFailover && reader.Sees(m.Volume.Label.Owner)) {
 			done = append(done, m)
 		}
 	}

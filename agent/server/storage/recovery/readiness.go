@@ -83,6 +83,14 @@ func (s *Service) Forecast(state *fsm.Snapshot, node string, j *api.Job, now tim
 		f.Lacks = cmp.Or(f.Lacks, wording.LacksLocalImage("no other node has", (*images)[[2]string{node, j.Name}]))
 	}
 	for _, b := range volumes {
+		standby := s.volumes.StandbyStatus(state, state.VolumeAt(node, b.Volume))
+		if standby.Volume != "" {
+			f.Standbys = append(f.Standbys, standby)
+		}
+		if standby.Protects() {
+			f.Switching = append(f.Switching, b.Task)
+			continue
+		}
 		if v := n.Volume(b.Volume); v == nil || v.Empty || !isWritten(state, node, b.Volume) {
 			continue
 		}
@@ -92,6 +100,9 @@ func (s *Service) Forecast(state *fsm.Snapshot, node string, j *api.Job, now tim
 		if good == nil || good.Dump || atRisk > j.Failover.LossLimit() {
 			f.Lacks = cmp.Or(f.Lacks, wording.BackupUnfit(b.Volume, good, atRisk, j.Failover.LossLimit()))
 		}
+	}
+	if len(volumes) > 0 && len(f.Switching) == len(volumes) {
+		f.After = 0
 	}
 	return f
 }

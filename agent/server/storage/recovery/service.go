@@ -95,12 +95,15 @@ func (s *Service) recoverFor(ctx context.Context, order fsm.Recovery, w api.Writ
 // isRestoring reports whether a restore of a lost node's volume has yet to switch.
 func isRestoring(state *fsm.Snapshot, node string) bool {
 	for _, m := range state.VolumeMoves() {
-		if m.From == node && m.IsRestore() && m.Cancelable() {
+		if m.From == node && recovers(m) && m.Cancelable() {
 			return true
 		}
 	}
 	return false
 }
+
+// recovers reports whether a move needs nothing from the volume's old home.
+func recovers(m *api.VolumeMove) bool { return m.IsRestore() || m.Promotion != "" }
 
 // Lead finishes the recoveries that users have begun, and fails over.
 func (s *Service) Lead(l *replica.Leadership) {

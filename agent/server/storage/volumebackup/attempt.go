@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"path"
 	"slices"
 	"strings"
 
@@ -12,6 +13,7 @@ import (
 	"cube/api"
 	"cube/api/brief"
 	"cube/fsm/backupstate"
+	"cube/internal/lib/pgwal"
 	"cube/internal/lib/restic"
 	"cube/internal/lib/stall"
 	"cube/internal/protocol/rpc"
@@ -178,6 +180,8 @@ func (r *run) copy(ctx context.Context, m *manifest, from *source, call nodeCall
 	if r.base != nil {
 		system = r.base.System
 		r.base.prepare(&order)
+	} else if r.primary != "" {
+		order.Exclude = []string{path.Join(restic.Literal(r.primary), pgwal.StandbyFiles)}
 	}
 	if err := r.settleSystem(m, from, system); err != nil {
 		return nil, err

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"cube/agent/server/core/dispatcher"
 	"cube/agent/server/storage/walarchive"
 	"cube/api"
 	"cube/fsm"
@@ -65,8 +66,13 @@ func (f *follower) prepareAgain(ctx context.Context) error {
 }
 
 func (s *Service) instance(row model.AllocationRow) walarchive.Instance {
+	return InstanceOf(s.dispatcher, row)
+}
+
+// InstanceOf returns the way to the database that an allocation runs.
+func InstanceOf(d *dispatcher.Service, row model.AllocationRow) walarchive.Instance {
 	return func(ctx context.Context, r api.ExecRequest) (io.ReadWriteCloser, error) {
-		worker, err := s.dispatcher.WorkerOf(row.Node)
+		worker, err := d.WorkerOf(row.Node)
 		if err != nil {
 			return nil, err
 		}
@@ -80,12 +86,16 @@ func locator(state *fsm.Snapshot, from *source) func(string) string {
 	if j := state.JobVersion(from.row.Job, from.row.Version); j != nil {
 		task = j.Task(from.row.Task)
 	}
+	return Locator(task.ForSlot(from.slot), state.Node(from.NodeID), from.Volume)
+}
+
+// Locator returns walarchive.Config.Locate for a slot's task on a node, which may be nil.
+func Locator(task *api.Task, n *api.Node, volume string) func(string) string {
 	return func(directory string) (inVolume string) {
 		directory = path.Clean(directory) + "/"
 		longest := 0 // the length of the deepest mount that contains the directory
-		for _, r := range task.ForSlot(from.slot).Volumes {
+		for _, r := range task.Volumes {
 			mount, part := path.Clean(r.Destination)+"/", r.MountedPath()
-			n := state.Node(from.NodeID)
 			if api.TraitsOf(task.Driver).HostFiles && n != nil && n.Volume(r.Source) != nil {
 				mount, part = n.Volume(r.Source).Path+"/", ""
 			}
@@ -93,7 +103,7 @@ func locator(state *fsm.Snapshot, from *source) func(string) string {
 			deepest := inside && len(mount) > longest
 			belowDirectory := !inside && strings.HasPrefix(mount, directory)
 			switch {
-			case deepest && r.Source == from.Volume:
+			case deepest && r.Source == volume:
 				inVolume, longest = path.Join(".", part, rest), len(mount)
 			case deepest:
 				inVolume, longest = "", len(mount)

@@ -106,15 +106,15 @@ func (f *follower) find() (v fsm.BackedUpVolume, from *source, ok bool) {
 			if from == nil || from.policy.Continuous == "" {
 				return v, nil, true
 			}
-			from.row = runningWriter(state, from.NodeID, v.Volume, from.task.Name)
+			from.row = RunningWriter(state, from.NodeID, v.Volume, from.task.Name)
 			return v, from, true
 		}
 	}
 	return v, nil, false
 }
 
-// runningWriter returns an instance of a task that runs on a volume, even if it is about to stop, or else a zero row.
-func runningWriter(state *fsm.Snapshot, node, volume, task string) model.AllocationRow {
+// RunningWriter returns an instance of a task that runs on a volume, even if it is about to stop, or else a zero row.
+func RunningWriter(state *fsm.Snapshot, node, volume, task string) model.AllocationRow {
 	for _, b := range state.VolumeBindingsOn(node, volume) {
 		for row := range state.JobRows(b.Job) {
 			if b.Borrowed || row.Phase != api.PhaseRunning {
@@ -211,7 +211,7 @@ func (f *follower) turnOff(ctx context.Context, v fsm.BackedUpVolume) {
 	}
 	state := f.service.replica.Snapshot()
 	for _, b := range state.VolumeBindingsOn(v.NodeID, v.Volume) {
-		if row := runningWriter(state, v.NodeID, v.Volume, b.Task); row.ID != 0 {
+		if row := RunningWriter(state, v.NodeID, v.Volume, b.Task); row.ID != 0 {
 			attempt, cancel := context.WithTimeout(ctx, logPatience)
 			err := walarchive.DropSlots(attempt, f.service.instance(row))
 			cancel()

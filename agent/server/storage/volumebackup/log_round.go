@@ -3,10 +3,12 @@ package volumebackup
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
 	"cube/agent/server/storage/walarchive"
+	"cube/api"
 	"cube/fsm/backupstate"
 	"cube/internal/lib/pgwal"
 	"cube/internal/lib/share"
@@ -85,6 +87,9 @@ func (f *follower) store(ctx context.Context, to store, prefix string, r *round)
 		data, err := f.database.Read(ctx, from, to)
 		return data, f.disconnectOnError(err)
 	}
+	if name := f.archive(); name != "" && !strings.HasPrefix(name, prefix+b.identity()) && f.followsPromotion() {
+		f.step(backupstate.ArchiveEnded{Name: name}) // No commit is lost, so the next base leaves nothing to report.
+	}
 	b.Archive = f.archive()
 	if f.writer != nil && strings.HasPrefix(b.Archive, prefix) {
 		if !strings.HasPrefix(b.Archive, prefix+b.identity()) {
@@ -108,6 +113,17 @@ func (f *follower) store(ctx context.Context, to store, prefix string, r *round)
 	r.stored = w.End()
 	f.step(backupstate.ArchiveStarted{Name: b.Archive})
 	return f.save()
+}
+
+// followsPromotion reports whether a standby has taken over since the latest backup, which is why the database is on
+// another timeline.
+func (f *follower) followsPromotion() bool {
+	v, _, _ := f.find()
+	row, _ := v.Store(f.key.to)
+	return row.Copy != v.Copy && slices.ContainsFunc(f.service.replica.Snapshot().VolumeMoves(),
+		func(m *api.VolumeMove) bool {
+			return m.Promotion != "" && m.Volume.Name == v.Volume && m.To == v.NodeID
+		})
 }
 
 // resume finds the end of the archive. It comes first, so that a new leader knows that even if the database is gone.

@@ -25,6 +25,7 @@ type nodeRecovery struct {
 	// past has the backups that a recovery may use, by volume. The first is the latest.
 	past map[string][]*manifest
 
+	byUser           bool
 	trashesOldCopies bool // see rulesOut
 }
 
@@ -58,6 +59,7 @@ func (s *Service) PlanNodeRecovery(ctx context.Context, node string, failingOver
 	if err := r.checkLost(ctx); err != nil {
 		return nil, err
 	}
+	r.byUser = true
 	seen := r.addSteps(ctx, func(string) bool { return true })
 	r.plan.Locked = r.state.LockedBy(r.plan.NodeID)
 	r.addUnbound(seen)
@@ -71,7 +73,8 @@ func (s *Service) PlanNodeRecovery(ctx context.Context, node string, failingOver
 	}
 	r.blockUselessReleases()
 	// A restore marks the node as down, but a release has to wait for that.
-	restores := slices.ContainsFunc(r.plan.Steps, func(s api.RecoveryStep) bool { return s.To != "" })
+	restores := slices.ContainsFunc(r.plan.Steps,
+		func(s api.RecoveryStep) bool { return s.Action == api.RecoverRestore })
 	seemsUp := r.node != nil && r.node.Status != api.NodeDown
 	if seemsUp && !restores {
 		return nil, r.notDownYet()
@@ -176,6 +179,9 @@ func (r *nodeRecovery) stepFor(ctx context.Context, b api.VolumeBinding) api.Rec
 	if r.node != nil && r.isInstalling(b) {
 		return blocked(step, "a restore to this machine has yet to end. To end it, run 'cube node remove %.8s'", b.NodeID)
 	}
+	if r.byUser && r.promotes(&step) {
+		return step
+	}
 	wanted := slices.ContainsFunc(r.state.VolumeBindingsOn(b.NodeID, b.Volume),
 		func(b api.VolumeBinding) bool {
 			return b.Use.BackedUp || r.state.BacksUpByDefault(r.state.Job(b.Job).ForSlot(b.Slot), b.Volume)
@@ -213,6 +219,17 @@ func (r *nodeRecovery) stepFor(ctx context.Context, b api.VolumeBinding) api.Rec
 		step.Action = api.RecoverEmpty
 	}
 	return step
+}
+
+// promotes reports whether a step can use its volume's standby instead of a backup, and completes it if so.
+func (r *nodeRecovery) promotes(step *api.RecoveryStep) bool {
+	v := r.state.VolumeAt(r.plan.NodeID, step.Volume)
+	step.Move = r.state.Promotion(&v)
+	if step.Move == nil && r.state.CheckPromotion(&v, api.PromotionAccepted) != nil {
+		return false
+	}
+	step.Action, step.To, step.ToName = api.RecoverPromote, v.StandbyCopy().NodeID, v.StandbyCopy().NodeName
+	return true
 }
 
 // withoutSpare says how to go on without a copy whose node is down too. m is the volume's latest backup, or nil. That

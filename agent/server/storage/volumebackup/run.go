@@ -22,6 +22,7 @@ type run struct {
 	status  backupstate.Store // changed by step, and stored by save
 	backups []*manifest       // of all volumes with this name, newest first; set by sync
 	onNode  api.NodeVolume    // what the home's node reports; zero if that is not the current copy
+	primary string            // the directory of its database, if that has settings for a standby
 	lastFor time.Time         // see fsm.RecordVolumeBackup
 	decided bool              // likewise
 
@@ -91,8 +92,9 @@ func errVolumeChanged() error { return failure("the volume or its job has change
 func (s *Service) newRun(v fsm.BackedUpVolume, to store) *run {
 	status, _ := v.Store(to.to)
 	return &run{store: to, volume: v, onNode: currentCopy(s.replica.Snapshot(), v),
-		format: min(int(s.replica.FSMVersion()), manifestFormat.Latest()),
-		status: status, readers: &s.readers, now: s.replica.Time,
+		primary: s.replica.Snapshot().VolumeAt(v.NodeID, v.Volume).Standby.Primary.Directory,
+		format:  min(int(s.replica.FSMVersion()), manifestFormat.Latest()),
+		status:  status, readers: &s.readers, now: s.replica.Time,
 		follower: func() *follower { return s.follower(logKeyOf(v, to.to)) },
 		apply: func(c fsm.Body) error {
 			_, err := s.replica.Apply(c, replica.LoopOrigin("volume-backup"))

@@ -28,6 +28,7 @@ func (s *Service) ListVolumes(ctx context.Context, q api.Query) ([]*api.VolumeVi
 					v.LastBackup = api.LastBackupOf(v.Backups)
 					v.BackupFault, _ = api.WorstBackupFault(v.Backups, s.replica.Time())
 					v.Rehearsals = view.FilterRehearsals(p, snapshot.Rehearsals(v.NodeID, v.Name))
+					v.Standby = s.StandbyStatus(snapshot, snapshot.VolumeAt(v.NodeID, v.Name))
 				}
 			}
 			return filterVolumes(p, all), nil
@@ -173,4 +174,18 @@ func onlyView(found []*api.VolumeView, name, flag string) (*api.VolumeView, erro
 			len(found), found[0].NodeName, name, flag, strings.Join(ids, " or "))
 	}
 	return nil, api.Errorf(api.CodeAmbiguous, "%d nodes have a volume %s: use %s to select one. See 'cube volume status %[2]s'", len(found), name, flag)
+}
+
+// StandbysOf returns api.JobStatus.Standbys.
+func (s *Service) StandbysOf(snapshot *fsm.Snapshot, j *api.Job) (all []api.StandbyStatus) {
+	if !j.FailsOver() {
+		return nil
+	}
+	for b := range snapshot.VolumeBindings(j.Name, "") {
+		status := s.StandbyStatus(snapshot, snapshot.VolumeAt(b.NodeID, b.Volume))
+		if status.Volume != "" && !b.Borrowed && !slices.Contains(all, status) {
+			all = append(all, status)
+		}
+	}
+	return all
 }

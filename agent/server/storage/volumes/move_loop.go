@@ -32,6 +32,7 @@ type moveLoop struct {
 	loop.State
 	Worker  workerFunc
 	Backups BackupSender
+	Promote Promoter
 	Uploads *uploads
 }
 
@@ -156,7 +157,7 @@ func lostNode(s *fsm.Snapshot, m *api.VolumeMove) api.Reason {
 		n := s.Node(id)
 		return n == nil || n.Status == api.NodeDown
 	}
-	if !m.IsRestore() && lost(m.From) {
+	if !m.IsRestore() && m.Promotion == "" && lost(m.From) {
 		return reason.VolumeNodeLost.New(m.FromName)
 	}
 	if lost(m.To) {
@@ -170,6 +171,7 @@ func changeFor(m *api.VolumeMove, step model.VolumeStep) model.VolumeChange {
 	c := model.VolumeChange{Step: step, Name: v.Name, ReadOnly: v.ReadOnly, By: m.By, Request: m.ID,
 		Namespaces: v.Namespaces, Replaces: m.Replaces, Chosen: m.StartedAt, Restore: v.Restore, Label: v.Label,
 		Filled: v.Filled}
+	c.Standby.Keep = m.Promotion != "" // If such a move fails, its copy may be all that is left.
 	if len(m.Replaces) > 0 {
 		c.Copy = m.Replaces[0]
 	}
@@ -225,6 +227,9 @@ func (v *moveLoop) copy(ctx context.Context, m *api.VolumeMove) error {
 	to, err := v.Worker(m.To)
 	if err != nil {
 		return err
+	}
+	if m.Promotion != "" {
+		return v.Promote(ctx, changeFor(m, model.VolumePromote))
 	}
 	if m.IsImport() {
 		return v.copyUpload(ctx, m, to)
@@ -283,6 +288,10 @@ func (v *moveLoop) retire(ctx context.Context, s *fsm.Snapshot, m *api.VolumeMov
 			}
 			c.NoUndo = slices.Contains(done.Volume.Replaces, c.Copy)
 		}
+	}
+	if m.Promotion != "" { // The former primary may be away for long, so recordLoop looks after it.
+		v.advance(m, fsm.AdvanceVolumeMove{Stage: api.MoveComplete})
+		return nil
 	}
 	return v.cleanUp(ctx, m, s.Node(m.From), c, api.MoveComplete)
 }

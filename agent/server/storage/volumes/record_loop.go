@@ -12,7 +12,7 @@ import (
 )
 
 // recordLoop tells nodes who owns their copies, and which copies have been replaced. If only the servers knew, a
-// restore of the cluster could bring an old copy back into use.
+// restore of the cluster could bring an old copy back into use. It also puts former primaries into the trash.
 type recordLoop struct {
 	loop.State
 	Worker workerFunc
@@ -25,7 +25,7 @@ func (l *recordLoop) Run(ctx context.Context) error {
 		s := l.Machine.Snapshot()
 		for _, v := range s.Volumes() {
 			for _, c := range v.Copies {
-				if step := missingStep(s.Node(c.NodeID), &v, c); step != "" {
+				if step := missingStep(s, &v, c); step != "" {
 					l.sendChange(ctx, c.NodeID,
 						model.VolumeChange{Step: step, Name: v.Name, Copy: c.ID, Label: v.VolumeLabel})
 					next.At = l.Now().Add(copyInterval)
@@ -36,8 +36,9 @@ func (l *recordLoop) Run(ctx context.Context) error {
 	})
 }
 
-// missingStep returns what a node has yet to record about a copy, or "". n may be nil.
-func missingStep(n *api.Node, v *api.Volume, c api.Copy) model.VolumeStep {
+// missingStep returns what a node has yet to record about a copy, or "".
+func missingStep(s *fsm.Snapshot, v *api.Volume, c api.Copy) model.VolumeStep {
+	n := s.Node(c.NodeID)
 	if n == nil || n.Status == api.NodeDown || n.Restored {
 		return ""
 	}
@@ -51,6 +52,8 @@ func missingStep(n *api.Node, v *api.Volume, c api.Copy) model.VolumeStep {
 	switch {
 	case c.State == api.CopyReplaced && !found.MarkedReplaced:
 		return model.VolumeMarkReplaced
+	case c.State == api.CopyReplaced && s.IsFormerPrimary(c) && !s.Held():
+		return model.VolumeRetire
 	case c.State == api.CopyCurrent && found.Label != v.VolumeLabel:
 		return model.VolumeRelabel
 	}

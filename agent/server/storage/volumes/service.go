@@ -11,6 +11,7 @@ import (
 	"cube/agent/server/core/members"
 	"cube/agent/server/core/replica"
 	"cube/api"
+	"cube/fsm"
 	"cube/internal/model"
 	"cube/internal/protocol/rpc"
 )
@@ -19,6 +20,8 @@ import (
 type Service struct {
 	// MissingImage is images.Service.MissingImage. Set it before the first use.
 	MissingImage func(context.Context, *api.Node, []model.TaskOfJob) string
+	// StandbyStatus is standby.Service.Status. Set it before the first use.
+	StandbyStatus func(*fsm.Snapshot, api.Volume) api.StandbyStatus
 
 	replica    *replica.Replica
 	roster     *members.Roster
@@ -44,10 +47,14 @@ type BackupSender interface {
 	SendBackup(ctx context.Context, m *api.VolumeMove, to rpc.Worker, c model.VolumeChange) error
 }
 
+// Promoter makes one attempt to promote a volume's standby, and ends with the given change. Errors with CodeConflict
+// are final.
+type Promoter func(context.Context, model.VolumeChange) error
+
 // Lead carries out the moves of volumes, and marks the copies that they leave behind.
-func (s *Service) Lead(l *replica.Leadership, backups BackupSender) {
+func (s *Service) Lead(l *replica.Leadership, backups BackupSender, promote Promoter) {
 	moves := &moveLoop{State: s.replica.LoopState("volumes"), Worker: s.dispatcher.WorkerOf, Backups: backups,
-		Uploads: &s.uploads}
+		Promote: promote, Uploads: &s.uploads}
 	l.Go(moves.Run)
 	records := &recordLoop{State: moves.State, Worker: moves.Worker}
 	l.Go(records.Run)

@@ -1,5 +1,6 @@
-// Package walarchive copies the write-ahead log of a PostgreSQL database to a store, and reads it back. It knows
-// nothing about volumes or the cluster's state. Package volumebackup decides what to copy and what to keep.
+// Package walarchive copies the write-ahead log of a PostgreSQL database to a store, and reads it back. It also has
+// the commands for a standby. It knows nothing about volumes or the cluster's state: the packages volumebackup and
+// standby decide what to do.
 package walarchive
 
 import (

@@ -115,8 +115,8 @@ func CheckUnasked(ctx context.Context, i Instance, locate func(string) string) (
 	var own bool
 	err = sql.query(ctx, `SELECT EXISTS (SELECT FROM pg_settings WHERE source NOT IN ('default', 'override') AND name IN
 			('wal_level', 'max_wal_senders', 'max_replication_slots', 'synchronous_standby_names', 'wal_keep_size',
-			'archive_mode', 'primary_conninfo') AND setting <> boot_val)
-		OR EXISTS (SELECT FROM pg_replication_slots WHERE strpos(slot_name, '`+pgwal.SlotPrefix+`') <> 1)`, &own)
+			'archive_mode', 'primary_conninfo') AND setting <> boot_val AND `+notFromCube+`)
+		OR EXISTS (SELECT`+foreignSlots+`)`, &own)
 	if err == nil && own {
 		return RefusedError{"the database has replication settings of its own", `set continuous = "postgres" if they allow it`}
 	}
@@ -141,6 +141,10 @@ func (d *Database) Close() {
 const (
 	ourSlots  = " FROM pg_replication_slots WHERE starts_with(slot_name, '" + pgwal.SlotPrefix + "')"
 	dropSlots = "SELECT pg_drop_replication_slot(slot_name)" + ourSlots
+
+	ourNames     = "'^(" + pgwal.SlotPrefix + "|" + pgwal.StandbyPrefix + ")'"
+	foreignSlots = " FROM pg_replication_slots WHERE slot_name !~ " + ourNames
+	notFromCube  = "strpos(coalesce(sourcefile, ''), '" + pgwal.StandbySettings + "') = 0" // for pg_settings
 )
 
 // checkSettings also reports whether slots can keep any amount of log.
@@ -152,7 +156,7 @@ func checkSettings(ctx context.Context, sql *connection) (unlimited bool, _ erro
 		strpos(current_setting('synchronous_standby_names'), '*') > 0,
 		EXISTS (SELECT FROM pg_settings WHERE name = 'max_slot_wal_keep_size' AND setting = '-1'),
 		EXISTS (SELECT FROM pg_settings WHERE name = 'max_slot_wal_keep_size' AND source <> 'default'),
-		EXISTS (SELECT FROM pg_replication_slots WHERE strpos(slot_name, '`+pgwal.SlotPrefix+`') <> 1)`,
+		EXISTS (SELECT`+foreignSlots+`)`,
 		&old, &superuser, &standby, &replicates, &waits, &unlimited, &chosen, &otherSlots)
 	if err != nil {
 		return unlimited, err
@@ -200,13 +204,16 @@ func (d *Database) locateFiles(ctx context.Context, sql *connection) error {
 	return nil
 }
 
+// backlog returns a limit for the log that slots keep, in MiB.
+func (d description) backlog() int64 {
+	freeKiB := cmp.Or(d.free, maxBacklog<<10)
+	return min(max(freeKiB>>10/backlogParts, minBacklog), maxBacklog)
+}
+
 func (d *Database) reserve(ctx context.Context, sql *connection, unlimited bool) error {
 	var commands []string
 	if unlimited {
-		freeKiB := cmp.Or(d.about.free, maxBacklog<<10)
-		freeMiB := freeKiB >> 10
-		backlog := min(max(freeMiB/backlogParts, minBacklog), maxBacklog)
-		commands = append(commands, fmt.Sprintf("ALTER SYSTEM SET max_slot_wal_keep_size = '%dMB'", backlog),
+		commands = append(commands, fmt.Sprintf("ALTER SYSTEM SET max_slot_wal_keep_size = '%dMB'", d.about.backlog()),
 			"SELECT pg_reload_conf()")
 	}
 	own := "slot_name = '" + d.config.Slot + "'"

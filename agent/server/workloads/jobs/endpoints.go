@@ -184,6 +184,7 @@ func (s *Service) Job(ctx context.Context, name string, q api.Query) (*api.JobSt
 			status.Summary.FailedUpdate = failedUpdate(api.PermissionsFrom(ctx), snapshot, job, status.Summary.Status)
 			_, status.RolledBack, _, _ = reason.RolledBack.Parse(job.Origin)
 			status.Releases = releaseStatus(snapshot, job)
+			status.Standbys = s.volumes.StandbysOf(snapshot, job)
 			status.Autoscaling = s.autoscale.AutoscaleStatus(job)
 			status.LostSecrets = s.secrets.LostSecrets(snapshot, job)
 			status.Refusals = s.refusals.Explainer(ctx, snapshot).All(job)

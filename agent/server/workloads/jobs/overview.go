@@ -27,6 +27,7 @@ func (s *Service) JobOverview(ctx context.Context, name string, q api.Query) (*a
 			Deployment:    deployments.View(snapshot, snapshot.Deployment(name)),
 			Periodic:      job.Periodic,
 			Parameterized: job.Parameterized,
+			Standbys:      s.volumes.StandbysOf(snapshot, job),
 		}
 		for _, lost := range s.secrets.LostSecrets(snapshot, job) {
 			o.Warnings = append(o.Warnings, wording.JobWarning(name, lost, ""))

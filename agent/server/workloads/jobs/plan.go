@@ -229,6 +229,12 @@ func (s *Service) assumeFailovers(snapshot *fsm.Snapshot, steps []whatif.Step) (
 			if f == nil {
 				continue
 			}
+			for k, standby := range f.Standbys {
+				if standby.Protects() && !standby.Survives(failedNodes(snapshot, steps)) {
+					f.Standbys[k] = api.StandbyStatus{Volume: standby.Volume, Trouble: "its node is down too"}
+					f.After = j.Failover.Wait()
+				}
+			}
 			all = append(all, *f)
 			if f.Lacks == "" {
 				step.FailsOver = append(step.FailsOver, j.Name)
@@ -252,6 +258,9 @@ func failedNodes(snapshot *fsm.Snapshot, steps []whatif.Step) (failed []*api.Nod
 func (s *Service) lostData(p *api.Permissions, snapshot *fsm.Snapshot, failed []*api.Node) (out []api.VolumeData) {
 	for _, n := range failed {
 		for _, d := range snapshot.DataOnNode(n) {
+			if s.volumes.StandbyStatus(snapshot, snapshot.VolumeAt(n.ID, d.Volume)).Survives(failed) {
+				continue
+			}
 			d.Backups = view.FilterVolumeBackups(p, d.Backups)
 			d.Rehearsals = view.FilterRehearsals(p, d.Rehearsals)
 			d.Summary = wording.DataLoss(&d, s.replica.Time())
