@@ -107,7 +107,11 @@ func (d programDriver) DialPort(_ context.Context, h driver.Handle, _ uint16) (n
 	near, far := net.Pipe()
 	go func() { // The caller ends it by closing the connection.
 		defer far.Close()
-		d.servePostgres(h, pgproto3.NewBackend(far, far))
+		if p := d.replica(h); p != nil {
+			d.serveReplica(p, pgproto3.NewBackend(far, far))
+		} else {
+			d.servePostgres(h, pgproto3.NewBackend(far, far))
+		}
 	}()
 	return portConn{near}, nil
 }

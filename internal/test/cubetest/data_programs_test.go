@@ -54,6 +54,7 @@ type program struct {
 	asleep   bool // its machine is suspended
 	replaced bool // another has started on a copy of its data while it was frozen
 	postgres bool
+	server   *pgServer // nil unless it replicates
 	// left is set if its app has gone on with other data, as when the operator changes the source while the machine is
 	// cut off. That step is judged like any other loss.
 	left bool
@@ -63,7 +64,7 @@ func (ps *programs) run(ctx context.Context) {
 	for signal.Pause(ctx, writeInterval) {
 		ps.mu.Lock()
 		for _, p := range ps.alive() {
-			if !p.paused && !p.frozen && !p.asleep {
+			if p.runs() && p.server == nil {
 				ps.write(p)
 			}
 		}
@@ -84,6 +85,8 @@ func (ps *programs) find(match func(*program) bool) []*program {
 	defer ps.mu.Unlock()
 	return slices.DeleteFunc(slices.Clone(ps.alive()), func(p *program) bool { return !match(p) })
 }
+
+func (p *program) runs() bool { return !p.paused && !p.frozen && !p.asleep }
 
 func (p *program) rows() []string {
 	text, _ := p.dir.ReadFile(rowsFile) // The model notices what is missing.
@@ -211,6 +214,9 @@ func (d programDriver) Start(ctx context.Context, c *driver.Config,
 	h, started, err := d.Driver.Start(ctx, &script, progress)
 	if err == nil && strings.Contains(c.Job, rehearsalInfix) {
 		return h, started, d.rehearse(c)
+	}
+	if err == nil && c.Env[majorVariable] != "" {
+		return h, started, d.startReplica(c, h)
 	}
 	for path := range strings.FieldsSeq(c.Env["PATHS"]) {
 		p := &program{dataset: datasetKey{c.Env["APP"], path, int(c.Slot)}, driver: d, handle: h, id: c.ID,

@@ -134,6 +134,14 @@ const nightVolume = "shop_shop"
 var shopApp = &app{name: "shop"}
 
 func withNight(t *testing.T, seed uint64, work func(*night)) {
+	withEmptyNight(t, seed, func(n *night) {
+		n.run("failover {}")
+		work(n)
+	})
+}
+
+// withEmptyNight is like withNight, but runs no app.
+func withEmptyNight(t *testing.T, seed uint64, work func(*night)) {
 	n := &night{keepers: map[*Agent]*keeperHost{}}
 	withOperator(t, seed, func(o *operator) {
 		defer func() {
@@ -155,7 +163,6 @@ func withNight(t *testing.T, seed uint64, work func(*night)) {
 		}
 		o.reconnect()
 		o.failsOver = true
-		n.run("failover {}")
 		work(n)
 	}, withPager, func(o *operator) { o.minServers, o.setting = 3, setting{namespace: api.DefaultNamespace} })
 }
@@ -230,11 +237,16 @@ func (n *night) suspend(m *Agent, d time.Duration) {
 	n.tell("FAULT: %s is suspended for %s", m.Name, d)
 	n.Net.Stall(m.IP, d)
 	h.sleptAt.Store(int64(h.uptime()))
-	h.each(nightVolume, func(p *program) { p.asleep = true })
+	sleep := func(asleep bool) {
+		for _, volume := range []string{nightVolume, pairVolume, standbyPlace} {
+			h.each(volume, func(p *program) { p.asleep = asleep })
+		}
+	}
+	sleep(true)
 	signal.Pause(context.Background(), d)
 	h.sleptAt.Store(0)
 	signal.Pause(context.Background(), 101*time.Millisecond)
-	h.each(nightVolume, func(p *program) { p.asleep = false })
+	sleep(false)
 }
 
 // cutSome cuts a random part of a machine's connections, each in one direction or in both.

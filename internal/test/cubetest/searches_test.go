@@ -62,6 +62,13 @@ func TestBadNight(t *testing.T) {
 	})
 }
 
+// TestCarelessStandby mixes faults with restores, reverts, moves, drains and upgrades of a database with a standby.
+func TestCarelessStandby(t *testing.T) {
+	tier.Search(t, 100, func(t *testing.T, seed uint64) {
+		withStandby(t, seed, func(c *pair) { c.play(4) })
+	})
+}
+
 // countingExcuses returns operator.history. When the test ends, it logs the excuses that all histories have needed.
 func countingExcuses(t *testing.T) func(*operator) {
 	totals := map[string]int{}

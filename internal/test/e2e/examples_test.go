@@ -315,6 +315,14 @@ type trio struct{ *site }
 
 func newTrio(t *testing.T) *trio {
 	t.Helper()
+	c := newBareTrio(t)
+	c.loadImages(c.servers, "shop", "postgres", "redis", "wordpress", "mariadb", "etcd", "patroni")
+	return c
+}
+
+// newBareTrio is like newTrio, but its machines have no images.
+func newBareTrio(t *testing.T) *trio {
+	t.Helper()
 	c := &trio{&site{fleet: &fleet{t: t}, router: newRouter(t)}}
 	key := write(t, "bootstrap-key", rand.Text()+rand.Text())
 	dir := t.TempDir()
@@ -326,7 +334,6 @@ func newTrio(t *testing.T) *trio {
 	}
 	t.Cleanup(c.logFailure)
 	c.boot()
-	c.loadImages(c.servers, "shop", "postgres", "redis", "wordpress", "mariadb", "etcd", "patroni")
 	return c
 }
 
@@ -364,11 +371,19 @@ func (c *trio) cutPower() {
 // loadImages copies images of .ci/example-images to the machines, and adds a version 2 of each.
 func (c *trio) loadImages(machines []*process, names ...string) {
 	c.t.Helper()
+	var images []string
+	for _, name := range names {
+		images = append(images, "cube/"+name+":1")
+	}
+	c.loadTagged(machines, images...)
+}
+
+// loadTagged is like loadImages for images with their tags.
+func (c *trio) loadTagged(machines []*process, images ...string) {
+	c.t.Helper()
 	archive := filepath.Join(c.t.TempDir(), "images.tar")
 	save := exec.Command("docker", "save", "-o", archive)
-	for _, name := range names {
-		save.Args = append(save.Args, "cube/"+name+":1")
-	}
+	save.Args = append(save.Args, images...)
 	if out, err := save.CombinedOutput(); err != nil {
 		c.t.Fatalf("%v: %s\nTo build the images, run: make tools", err, out)
 	}
@@ -377,8 +392,8 @@ func (c *trio) loadImages(machines []*process, names ...string) {
 	for i, p := range machines {
 		loading.Go(func() {
 			_, errs[i] = p.host.try(`docker load -i %s
-				for name in %s; do printf 'FROM cube/%%s:1\nENV VERSION=2' $name | docker build -qt cube/$name:2 -; done`,
-				archive, strings.Join(names, " "))
+				for image in %s; do printf 'FROM %%s\nENV VERSION=2' $image | docker build -qt ${image%%:*}:2 -; done`,
+				archive, strings.Join(images, " "))
 		})
 	}
 	loading.Wait()

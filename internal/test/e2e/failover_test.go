@@ -27,7 +27,7 @@ func TestFailoverFromEachMachine(t *testing.T) {
 	f.comesToSay(generous, "accepting connections", "task", "exec", "pg", "--", "pg_isready", "-h", "127.0.0.1")
 	f.does(sql("CREATE TABLE orders (round int)")...)
 	f.says(0, "has no failover {} block", "cluster", "status")
-	f.does("run", write(t, "pg.hcl", strings.Replace(file, "{\n", "{\n  failover { after = \"30s\" }\n", 1)))
+	f.does("run", write(t, "pg.hcl", strings.Replace(file, "{\n", "{\n  failover {\nafter = \"30s\"\nstandby = false\n}\n", 1)))
 
 	states := func(p *process) string { return p.host.sh(t, "ps -C postgres -o state= | sort -u | xargs") }
 	var homes []*process

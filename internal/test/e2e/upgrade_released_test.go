@@ -213,7 +213,33 @@ func (s *releasedShop) upgradeUnderLoad() {
 	}
 	s.machines[0].sh(s.t, `dpkg --compare-versions %s lt "$(%s)"`, oldPackage, packageVersion)
 	s.checkWrites()
+	s.checkStandby()
 	s.checkRestores()
+}
+
+// checkStandby adds failover to the database that the first release has created, and cuts the power of its machine.
+func (s *releasedShop) checkStandby() {
+	s.expect(0, `sed -i 's/^job .*/&\nfailover {}/' cube.hcl && cube run`)
+	s.await("cube volume status orders", "with every commit")
+	i := slices.IndexFunc(s.machines, func(m *rentedMachine) bool {
+		return m.sh(s.t, "docker ps -qf label=cube.job=shop -f label=cube.task=db") != ""
+	})
+	primary, other := s.machines[i], s.machines[(i+1)%len(s.machines)]
+	stop := s.startLoad()
+	s.awaitService()
+	primary.powerOff()
+	waittest.Eventually(s.t, "the standby has taken over", generous, func() error {
+		return s.orders.try(func(name string) error {
+			_, err := other.request(http.MethodPut, ordersURL+"/"+name)
+			return err
+		})
+	})
+	primary.powerOn()
+	s.await("cube cluster status", "3 of 3 voters healthy")
+	s.awaitService()
+	stop()
+	s.await("cube volume status orders", "with every commit")
+	s.checkWrites()
 }
 
 // upgradeWithPowerCut switches all machines off when m1 is new, m2 has just got the new binary, and m3 is old.

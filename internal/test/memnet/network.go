@@ -202,6 +202,14 @@ func (n *Network) blocked(from, to *Host) bool {
 		n.groups[from.ip] != n.groups[to.ip] || n.cuts[link{from.ip, to.ip}]
 }
 
+// Connects reports whether a connection between two hosts would carry data right now.
+func (n *Network) Connects(a, b string) bool {
+	from, to := n.Host(a), n.Host(b)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return !n.blocked(from, to) && !n.blocked(to, from) && stalledFor(from, to) <= 0
+}
+
 // applyFaults applies the current partitions, cuts and crashes to all connections and wakes waiting dials. The caller
 // must hold n.mu.
 func (n *Network) applyFaults() {
