@@ -215,7 +215,10 @@ func (t *tables) mayAdvanceAlone(m *api.VolumeMove, to api.VolumeMoveStage) bool
 		// though they are marked lost.
 		n, ok := t.nodes.get(m.From)
 		if m.Promotion != "" { // Without its standby, the primary acknowledges nothing.
-			return m.Cancelable() && (!t.controls(m.From) || t.volumeUsers(n.handle)[m.Volume.Name] == api.VolumeUsers{})
+			if !t.controls(m.From) {
+				return m.Cancelable()
+			}
+			return m.Cancelable() && t.volumeUsers(n.handle)[m.Volume.Name] == api.VolumeUsers{}
 		}
 		sourceReady := ok && n.node.Status == api.NodeReady
 		return m.Cancelable() && sourceReady && t.volumeUsers(n.handle)[m.Volume.Name] == api.VolumeUsers{}

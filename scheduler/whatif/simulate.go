@@ -229,7 +229,8 @@ func (m *simulation) lose(id, how string, change func(*api.Node)) error {
 		if !row.Live() {
 			continue
 		}
-		if row.Desired == api.DesiredRun && m.Job(row.Job).StandbyRun() == nil { // A primary goes on without its standby.
+		isStandby := m.Job(row.Job).StandbyRun() != nil // Its primary goes on without it.
+		if row.Desired == api.DesiredRun && !isStandby {
 			m.fates(row.Job)[row.ID] = losesNode
 			m.leave[node]++
 		}

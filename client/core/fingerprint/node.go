@@ -250,8 +250,8 @@ func (n *Node) Update() {
 	settings := n.Settings()
 	node := &api.Node{
 		Attributes: attributes, Meta: settings.Meta, Resources: settings.available(total), Access: settings.Access,
-		Drivers: infos, Devices: devices.groups, Volumes: volumes.list, Trash: volumes.trash, Standbys: volumes.standbys,
-		SharedDirectories: volumes.shared, SpecialFiles: specialFiles, LowDisks: lowDisks,
+		Drivers: infos, Devices: devices.groups, Volumes: volumes.list, Trash: volumes.trash,
+		Standbys: volumes.standbys, SharedDirectories: volumes.shared, SpecialFiles: specialFiles, LowDisks: lowDisks,
 	}
 	n.cfg.Complete(node)
 	if old := n.node.Load(); old == nil || !reflect.DeepEqual(old, node) {

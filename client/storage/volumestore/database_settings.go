@@ -238,13 +238,14 @@ func foreignFile(volume, directory string) (found string) {
 	}
 	defer root.Close()
 	_ = fs.WalkDir(root.FS(), ".", func(name string, e fs.DirEntry, err error) error { // It ignores all errors.
+		if err != nil {
+			return nil
+		}
+		isIgnored := name == directory || (name != "." && (strings.HasPrefix(e.Name(), ".") || !isData(name)))
 		switch {
-		case err != nil:
-		case name == directory, name != "." && (strings.HasPrefix(e.Name(), ".") || !isData(name)):
-			if e.IsDir() {
-				return fs.SkipDir
-			}
-		case e.Type().IsRegular():
+		case isIgnored && e.IsDir():
+			return fs.SkipDir
+		case !isIgnored && e.Type().IsRegular():
 			found = name
 			return fs.SkipAll
 		}

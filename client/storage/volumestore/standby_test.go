@@ -19,7 +19,8 @@ type primaryScene struct {
 
 func newPrimaryScene(t *testing.T) *primaryScene {
 	n := newNode(t)
-	pgdata := filepath.Join(n.change(model.VolumeChange{Step: model.VolumeMake, Name: "data"}).Volume.Path, "18", "docker")
+	made := n.change(model.VolumeChange{Step: model.VolumeMake, Name: "data"})
+	pgdata := filepath.Join(made.Volume.Path, "18", "docker")
 	noError(t, os.MkdirAll(filepath.Join(pgdata, "pg_replslot"), 0o700),
 		os.WriteFile(filepath.Join(pgdata, "postgresql.conf"), []byte("work_mem = 1MB\n"), 0o600),
 		os.WriteFile(filepath.Join(pgdata, "pg_hba.conf"), []byte("local all all trust\n"), 0o600))
@@ -103,8 +104,8 @@ func TestOrdersFollowNoLinkOutOfTheVolume(t *testing.T) {
 		if filepath.Ext(name) == "" || name == "." {
 			target = outside
 		}
-		noError(t, os.WriteFile(secret, []byte("secret"), 0o600), os.Mkdir(filepath.Join(outside, "pg_replslot"), 0o700),
-			os.RemoveAll(link), os.Symlink(target, link))
+		noError(t, os.WriteFile(secret, []byte("secret"), 0o600),
+			os.Mkdir(filepath.Join(outside, "pg_replslot"), 0o700), os.RemoveAll(link), os.Symlink(target, link))
 		before := describeFiles(t, outside)
 		answer, _ := s.order(1, 1, "wait\n")
 		for file, content := range answer.Files {

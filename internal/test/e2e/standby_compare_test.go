@@ -24,8 +24,8 @@ type contender struct {
 	waits        map[string][]time.Duration // by the role of the machine that has died
 }
 
-// TestStandbyAgainstPatroni cuts the power of ten machines with a copy for each of the two, by turns. It fails if a commit
-// is lost, and logs how long commits have waited. Both run at once, so a cut that hits both counts for both.
+// TestStandbyAgainstPatroni cuts the power of ten machines with a copy for each of the two, by turns. It fails if a
+// commit is lost, and logs how long commits have waited. Both run at once, so a cut that hits both counts for both.
 func TestStandbyAgainstPatroni(t *testing.T) {
 	c := newPair(t, "18", "cube/etcd:1", "cube/patroni:1")
 	defer c.explain()
@@ -34,6 +34,7 @@ func TestStandbyAgainstPatroni(t *testing.T) {
 	c.setSecret(0, "patroni-password", pairPassword)
 	c.does("run", "-var", "etcd_image=cube/etcd:1", examplesDir+"etcd/etcd.hcl")
 	c.does("run", "-var", "image=cube/patroni:1", examplesDir+"patroni/patroni.hcl")
+	c.does("node", "eligibility", "-enable", "app") // Their volumes now keep them on the other three.
 	both := []*contender{
 		{name: "Cube", client: "client", await: c.awaitStandby, waits: map[string][]time.Duration{}},
 		{name: "Patroni", client: "patroni-client", await: c.awaitPatroni, waits: map[string][]time.Duration{}},
@@ -96,17 +97,17 @@ func (c *pair) cutPowerOf(x *contender, role string, both []*contender) {
 
 // awaitPatroni waits until etcd knows that the replica is synchronous.
 func (c *pair) awaitPatroni() (primary, standby *process) {
-	const script = `docker exec $(docker ps -qf label=cube.job=patroni) sh -c '
-		patronictl -c /etc/patroni.yml list | grep -q "Sync Standby.*streaming" &&
-		psql -U postgres -Atc "SELECT pg_is_in_recovery()"'`
-	waittest.Eventually(c.t, "Patroni has a synchronous standby", 3*generous, func() error {
+	const script = `docker exec $(docker ps -qf label=cube.job=patroni) bash -c 'for role in primary synchronous; do
+		{ printf "GET /$role HTTP/1.0\r\n\r\n" >&3; head -1 <&3; } 3<>/dev/tcp/127.0.0.1/8008 | grep -q 200 && echo $role
+	done'`
+	waittest.Eventually(c.t, "Patroni has a synchronous standby", generous, func() error {
 		signal.Pause(c.t.Context(), time.Second) // Each look starts a process.
 		found := map[string]*process{}
 		for _, p := range c.all {
-			inRecovery, _ := p.host.try(script) // One machine has no member.
-			found[inRecovery] = p
+			role, _ := p.host.try(script) // One machine has no member.
+			found[role] = p
 		}
-		primary, standby = found["f"], found["t"]
+		primary, standby = found["primary"], found["synchronous"]
 		if primary == nil || standby == nil {
 			return fmt.Errorf("the members say %q", slices.Collect(maps.Keys(found)))
 		}

@@ -202,7 +202,8 @@ func (c *pair) awaitCommits(client string, since, after time.Time) (longest time
 		signal.Pause(c.t.Context(), time.Second) // Each look starts a process.
 		ids, times = c.acknowledged(client)
 		const enough = 50
-		if n := len(times); n < enough || times[n-enough].Before(after) || time.Since(times[n-enough]) > 10*time.Second {
+		n := len(times)
+		if n < enough || times[n-enough].Before(after) || time.Since(times[n-enough]) > 10*time.Second {
 			return fmt.Errorf("it has %d commits", n)
 		}
 		return nil

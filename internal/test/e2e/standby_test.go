@@ -306,7 +306,7 @@ func (c *pair) move(primary, standby *process) {
 	c.wantHome(standby)
 	c.awaitTrashed(primary)
 	c.awaitStandby()
-	c.t.Log(c.does("volume", "status", "data_pg"), c.does("status"), c.does("status", "pg"), c.does("cluster", "status"))
+	c.says(0, "with every commit", "status", "pg")
 }
 
 func (c *pair) drain(primary, standby *process) {

@@ -221,6 +221,17 @@ func (s *releasedShop) upgradeUnderLoad() {
 func (s *releasedShop) checkStandby() {
 	s.expect(0, `sed -i 's/^job .*/&\nfailover {}/' cube.hcl && cube run`)
 	s.await("cube volume status orders", "with every commit")
+	databases := func() (ids string) {
+		for _, m := range s.machines {
+			ids += m.sh(s.t, "docker ps -qf label=cube.task=db") + " "
+		}
+		return ids
+	}
+	before := databases()
+	s.expect(0, "echo '# A change of the app' >>app.py && cube run")
+	if after := databases(); after != before || len(strings.Fields(after)) != 2 {
+		s.t.Errorf("with a deployment of the app, the containers %q of the database have become %q", before, after)
+	}
 	i := slices.IndexFunc(s.machines, func(m *rentedMachine) bool {
 		return m.sh(s.t, "docker ps -qf label=cube.job=shop -f label=cube.task=db") != ""
 	})

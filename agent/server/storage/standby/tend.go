@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"cube/agent/server/storage/volumebackup"
 	"cube/agent/server/storage/walarchive"
 	"cube/api"
 	"cube/api/brief"
@@ -47,14 +46,6 @@ type watch struct {
 	proof *proof // nil unless it is joining
 }
 
-// proof is an attempt to find the position from which on the primary waits.
-type proof struct {
-	changed  uint64 // see api.Standby
-	cancel   func()
-	done     chan struct{}
-	position uint64 // 0 if the attempt has failed
-}
-
 func (w *watch) reset(id string) {
 	if w.proof != nil {
 		w.proof.cancel()
@@ -77,6 +68,35 @@ func (t *tender) tend(ctx context.Context, s *situation) error {
 	if step, why := t.judgeHistory(s, primary); step != "" {
 		return t.end(s, step, why)
 	}
+	t.noteProgress(s, primary)
+	keepsUp, tooSlow := t.lag.note(primary, time.Now())
+	if s.Stage.IsAwaited() && (tooSlow || t.mustStop(s) || isWaitInVain(s, primary)) {
+		t.logger.Info("the primary goes on without its standby")
+		t.report.trouble, t.report.failing = "it has fallen behind", true
+		t.rejoinAt = time.Now().Add(rejoinPause)
+		return t.advance(s, api.StandbyFollowing)
+	}
+	if why, _ := t.obstacle(ctx, s); why != "" { // An earlier examination still holds.
+		return t.end(s, fsm.StandbyDiscard, why)
+	}
+	switch s.Stage {
+	case api.StandbyCopying:
+		return t.copy(ctx, s)
+	case api.StandbyFollowing:
+		return t.follow(ctx, s, primary, keepsUp)
+	case api.StandbyJoining, api.StandbyUnconfirmed:
+		return t.join(s, primary)
+	}
+	if t.position > s.Position && time.Since(t.savedAt) > positionInterval {
+		return t.advance(s, s.Stage)
+	}
+	if keepsUp && s.standbyRuns() {
+		return t.orderStandby(ctx, s)
+	}
+	return nil
+}
+
+func (t *tender) noteProgress(s *situation, primary walarchive.ReplicaState) {
 	if primary.Confirmed > 0 {
 		t.heard, t.launches = time.Now(), 0
 		t.position = max(t.position, primary.Confirmed)
@@ -86,38 +106,31 @@ func (t *tender) tend(ctx context.Context, s *situation) error {
 	if (hasReplayedChange || time.Since(t.heard) > 3*orderInterval) && s.isOutdated() {
 		t.restart = true
 	}
-	keepsUp, tooSlow := t.lag.note(primary, time.Now())
-	mustStop := s.node == nil || isLeaving(s.node) || s.node.Ineligible || t.restart
-	if s.Stage.IsAwaited() {
-		isGone := primary.Confirmed == 0 && !s.standbyRuns()
-		isIgnored := s.Stage == api.StandbySynchronous && !primary.Waits
-		if tooSlow || isGone || isIgnored || mustStop {
-			t.logger.Info("the primary goes on without its standby")
-			t.report.trouble, t.report.failing = "it has fallen behind", true
-			t.rejoinAt = time.Now().Add(rejoinPause)
-			return t.advance(s, api.StandbyFollowing)
-		}
-	}
-	if why, _ := t.obstacle(ctx, s); why != "" { // An earlier examination still holds.
-		return t.end(s, fsm.StandbyDiscard, why)
-	}
+}
+
+func (t *tender) mustStop(s *situation) bool {
+	return s.node == nil || isLeaving(s.node) || s.node.Ineligible || t.restart
+}
+
+// isWaitInVain reports whether the standby is gone, or its primary has been told not to wait for it.
+func isWaitInVain(s *situation, primary walarchive.ReplicaState) bool {
+	isGone := primary.Confirmed == 0 && !s.standbyRuns()
+	return isGone || (s.Stage == api.StandbySynchronous && !primary.Waits)
+}
+
+// follow looks after a standby that its primary doesn't wait for.
+func (t *tender) follow(ctx context.Context, s *situation, primary walarchive.ReplicaState, keepsUp bool) error {
 	switch {
-	case s.Stage == api.StandbyCopying:
-		return t.copy(ctx, s)
-	case s.Stage == api.StandbyFollowing && !primary.Keeps:
+	case !primary.Keeps:
 		return t.end(s, fsm.StandbyDiscard, "it was away for longer than the primary keeps its log")
-	case s.Stage == api.StandbyFollowing && (mustStop || primary.Confirmed == 0):
-		return t.revive(ctx, s, mustStop)
-	case s.Stage == api.StandbyFollowing && keepsUp && s.standbyRuns() && time.Now().After(t.rejoinAt):
+	case t.mustStop(s) || primary.Confirmed == 0:
+		return t.revive(ctx, s)
+	case !keepsUp || !s.standbyRuns():
+		return nil
+	case time.Now().After(t.rejoinAt):
 		return t.advance(s, api.StandbyJoining)
-	case s.Stage == api.StandbyJoining || s.Stage == api.StandbyUnconfirmed:
-		return t.join(s, primary)
-	case s.Stage == api.StandbySynchronous && t.position > s.Position && time.Since(t.savedAt) > positionInterval:
-		return t.advance(s, s.Stage)
-	case keepsUp && s.standbyRuns():
-		return t.orderStandby(ctx, s)
 	}
-	return nil
+	return t.orderStandby(ctx, s)
 }
 
 // judgeHistory returns the step that ends a standby whose primary no longer has the log that it follows, or "".
@@ -240,7 +253,7 @@ func (t *tender) failure(ctx context.Context, s *situation) string {
 }
 
 // revive looks after a standby that is not connected, or has to stop. The primary doesn't wait for it.
-func (t *tender) revive(ctx context.Context, s *situation, mustStop bool) error {
+func (t *tender) revive(ctx context.Context, s *situation) error {
 	switch {
 	case s.node == nil:
 		return t.end(s, fsm.StandbyDiscard, "its node was removed")
@@ -249,7 +262,7 @@ func (t *tender) revive(ctx context.Context, s *situation, mustStop bool) error 
 		return t.replace(ctx, s)
 	case s.node.Ineligible && !s.node.AwaitsReboot():
 		return t.end(s, fsm.StandbyDiscard, "its node is not eligible")
-	case isLeaving(s.node) || (mustStop && s.run.Active):
+	case isLeaving(s.node) || (t.mustStop(s) && s.run.Active):
 		t.heard = time.Now()
 		return t.stop(s)
 	case time.Since(t.heard) > maxSilence:
@@ -307,50 +320,4 @@ func (t *tender) orderStandby(ctx context.Context, s *situation) error {
 	standby, err := t.standby.Look(ctx, s.name())
 	t.restart = t.restart || standby.Paused
 	return err
-}
-
-// join sets the fact once the standby has flushed a position that was read after the primary had begun to wait.
-func (t *tender) join(s *situation, primary walarchive.ReplicaState) error {
-	if !s.primary.Wanted() { // The proof would say nothing about its successor.
-		return nil
-	}
-	p := t.proof
-	if p == nil || p.changed != s.Changed {
-		t.prove(s)
-		return nil
-	}
-	select {
-	case <-p.done:
-	default:
-		return nil
-	}
-	if p.position == 0 {
-		t.proof = nil
-		return nil
-	}
-	if !primary.Waits || primary.Confirmed < p.position {
-		return nil
-	}
-	t.logger.Info("the standby has every commit", "node", s.node.Name)
-	t.report.trouble, t.report.failing, t.attempts = "", false, 0
-	return t.advance(s, api.StandbySynchronous)
-}
-
-// prove works in the background, because it takes checkpoints, and the standby may die meanwhile.
-func (t *tender) prove(s *situation) {
-	if t.proof != nil {
-		t.proof.cancel()
-	}
-	ctx, cancel := context.WithCancel(t.leadership.Context())
-	p := &proof{changed: s.Changed, cancel: cancel, done: make(chan struct{})}
-	t.proof = p
-	t.helpers.Go(func() {
-		defer close(p.done)
-		defer cancel()
-		primary := walarchive.NewReplica(volumebackup.InstanceOf(t.dispatcher, s.primary))
-		defer primary.Close()
-		if position, err := primary.ConfirmWait(ctx, s.name()); err == nil {
-			p.position = position
-		}
-	})
 }
