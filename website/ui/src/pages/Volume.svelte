@@ -98,6 +98,10 @@
               <dd>{sizeOf(volume)}</dd>
               <dt>Path</dt>
               <dd class="mono">{volume.Path}</dd>
+              {#if volume.Standby}
+                <dt>Standby</dt>
+                <dd>{volume.Standby.Text}</dd>
+              {/if}
               <dt>Backups</dt>
               <dd class="stack tight">
                 {#if volume.BackupFault}<Status tone="error" status={volume.BackupFault} />{/if}

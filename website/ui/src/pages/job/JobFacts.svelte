@@ -62,6 +62,12 @@
       {/if}
     </div>
   {/each}
+  {#each job.Standbys ?? [] as { Volume, Text } (Volume)}
+    <div>
+      <dt>Standby <span class="runs muted small">{Volume}</span></dt>
+      <dd>{Text}</dd>
+    </div>
+  {/each}
   {#if job.Addresses}
     <div>
       <dt>{job.Addresses.length > 1 ? 'Addresses' : 'Address'}</dt>

@@ -31,6 +31,7 @@ export function sizeOf(volume: VolumeView): string {
 
 export function statusOf(volume: VolumeView): { tone: Tone; status: string } {
   const { Move, State, NodeStatus, Gone, Claims, Problem, Emptied } = volume;
+  if (Move?.Promotion) return { tone: 'busy', status: `switching to ${Move.ToName}` };
   if (Move) {
     const verb = Move.Backup ? 'restoring' : 'moving';
     return { tone: 'busy', status: `${verb} to ${Move.ToName}, ${percent(Move.Copied, Move.Total)}%` };
