@@ -263,7 +263,7 @@ func (c *pair) deathDuringTakeover(primary, standby *process) {
 	c.goesOn("takeover", began)
 	c.switchOn(primary)
 
-	primary, standby = c.awaitStandby()
+	_, standby = c.awaitStandby()
 	c.does("volume", "move", "-detach", "-to", standby.name, "data_pg")
 	c.avoid(standby)
 	c.powerOff(standby)
@@ -316,7 +316,7 @@ func (c *pair) drain(primary, standby *process) {
 	c.wantHome(standby)
 	c.does("node", "eligibility", "-enable", primary.name)
 
-	primary, standby = c.awaitStandby()
+	_, standby = c.awaitStandby()
 	began = time.Now()
 	c.t.Log(c.does("node", "drain", standby.name))
 	c.goesOn("the standby's drain", began)
@@ -367,7 +367,7 @@ func (c *pair) changes(primary, _ *process) {
 }
 
 // copies commits on a rehearsed, a fetched and a restored copy, from before a promotion.
-func (c *pair) copies(_, standby *process) {
+func (c *pair) copies(_, _ *process) {
 	const commit = "CREATE TABLE proof AS SELECT current_setting('synchronous_standby_names') || 'nobody' AS awaited; TABLE proof"
 	c.does("volume", "backup", "now", "data_pg")
 	signal.Pause(c.t.Context(), 2*time.Second)
@@ -387,7 +387,7 @@ END`, binary, c.latestBackup(), c.t.TempDir(), commit)
 	c.does("run", write(c.t, "pg.hcl", c.file()))
 
 	c.awaitCommits("client", time.Now(), time.Now().Add(10*time.Second)) // The standby may follow a change first.
-	_, standby = c.awaitStandby()
+	_, standby := c.awaitStandby()
 	c.says(0, "Switched", "volume", "move", "-to", standby.name, "data_pg")
 	if status := c.does("status"); strings.Contains(status, "second copy") {
 		c.t.Errorf("the former primary is taken for a problem:\n%s", status)
