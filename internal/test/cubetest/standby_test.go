@@ -131,7 +131,8 @@ func TestRebuiltServersOnlyPromoteWithConsent(t *testing.T) {
 				if lost == "standby" {
 					gone, left = left, gone
 				}
-				line := "node recover"
+				const command = "node recover -accept-loss db-data_db" // The first app may be there too.
+				line := command
 				for _, m := range slices.Concat(c.Servers[1:], []*Agent{gone}) {
 					c.powerOff(m)
 					line += " -machine-is-off " + m.Name + " " + m.Name
@@ -139,12 +140,12 @@ func TestRebuiltServersOnlyPromoteWithConsent(t *testing.T) {
 				c.pause(60)
 				c.consents = false
 				if lost == "primary" {
-					c.expect(1, line, "promote its standby on "+left.Name, "add -accept-loss "+pairVolume)
+					c.expect(1, line, "promote its standby on "+left.Name, "-accept-loss "+pairVolume)
 					c.pause(200)
 					if c.commits() {
 						c.fail("the standby was promoted without consent")
 					}
-					line = "node recover -accept-loss " + pairVolume + " -machine-is-off " + gone.Name + " " + gone.Name
+					line = command + " -accept-loss " + pairVolume + " -machine-is-off " + gone.Name + " " + gone.Name
 				}
 				c.expect(0, line)
 				c.pause(30)
