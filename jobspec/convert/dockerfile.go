@@ -59,6 +59,9 @@ func Dockerfile(src []byte, o Options, inspect func(image string) Image) (*Resul
 
 	use := c.findPostgres(env)
 	if use == nil {
+		if task.find("volume") != nil {
+			offerFailover(task)
+		}
 		c.draft.children = append(c.draft.children, task)
 		return c.finish(values)
 	}
@@ -66,12 +69,22 @@ func Dockerfile(src []byte, o Options, inspect func(image string) Image) (*Resul
 	job := c.draft.block("job", name, 1)
 	job.children = append(job.children, task)
 	c.writePostgres(job, task, use)
+	offerFailover(job)
 	result, err := c.finish(values)
 	if err != nil {
 		return nil, err
 	}
 	result.Password = postgresSecret
 	return result, nil
+}
+
+// offerFailover only writes a comment, because the key is the user's consent to a loss.
+func offerFailover(job *node) {
+	job.footer = []string{
+		"With three machines and a backup store, the next line lets Cube recover this job when its machine dies.",
+		"It is your consent to lose what no backup or standby has. See 'cube docs failover'.",
+		"failover {}",
+	}
 }
 
 func (c *conversion) writeBuild(task *node, d *dockerfile) *node {

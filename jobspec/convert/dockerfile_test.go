@@ -89,6 +89,28 @@ func TestDockerfileOfDjango(t *testing.T) {
 	}
 }
 
+func TestDockerfileOffersFailover(t *testing.T) {
+	const offer = "# failover {}"
+	for name, c := range map[string]struct {
+		files   map[string]string
+		hasData bool
+	}{
+		"no data":    {map[string]string{"Dockerfile": "FROM a\nVOLUME /tmp"}, false},
+		"a volume":   {map[string]string{"Dockerfile": "FROM a\nVOLUME /data"}, true},
+		"a database": {map[string]string{"Dockerfile": "FROM a", "requirements.txt": "psycopg"}, true},
+	} {
+		j := initJob(t, "shop", "", c.files)
+		if j.FailsOver() || strings.Contains(j.Source.HCL, offer) != c.hasData {
+			t.Errorf("%s: got\n%s", name, j.Source.HCL)
+		}
+		accepted := strings.Replace(j.Source.HCL, offer, "failover {}", 1)
+		file, err := jobspec.ParseSubmission(api.Submission{Source: accepted})
+		if err != nil || file.Jobs[0].FailsOver() != c.hasData {
+			t.Errorf("%s: got %v from\n%s", name, err, accepted)
+		}
+	}
+}
+
 func TestDockerfileArguments(t *testing.T) {
 	const dockerfile = `ARG VITE_GLOBAL
 		FROM a AS pages

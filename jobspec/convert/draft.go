@@ -13,6 +13,7 @@ type node struct {
 	value     string // attribute expression
 	children  []*node
 	notes     []string // comments to print above the node
+	footer    []string // comments to print at the end of a block that has several children
 	origin    int      // line in the source
 	what      string   // path in the source
 	from, to  int      // line range in the most recent output
@@ -244,6 +245,12 @@ func (n *node) write(w *writer) {
 			w.put("\n")
 		}
 		c.write(w)
+	}
+	if len(n.footer) > 0 {
+		w.put("\n")
+	}
+	for _, note := range n.footer {
+		w.comment(note)
 	}
 	w.put("}\n")
 }
