@@ -5,7 +5,6 @@ package e2e
 import (
 	"cmp"
 	"flag"
-	"fmt"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -15,7 +14,8 @@ import (
 
 var recordTo = flag.String("record-to", "", "the SVG file to which TestFrontPage writes its recording")
 
-// TestFrontPage takes the README's files and commands to three bare machines, and loses the one with the database.
+// TestFrontPage takes the README's files and commands to three bare machines, and cuts the power of the one with the
+// database. The shop must come back without a command, and have its last order.
 // 'make recording' keeps what the terminal shows meanwhile.
 func TestFrontPage(t *testing.T) {
 	r := &recording{guide: newGuide(t, 3)}
@@ -26,22 +26,24 @@ func TestFrontPage(t *testing.T) {
 		r.zone.point(name, m.ip)
 	}
 	r.pointDNS("10.77.0.1", "10.77.0.2", "10.77.0.3")
-	page := readRepositoryFile(t, "README.md")
-	_, page, _ = strings.Cut(page, "## From rented machines to production")
+	top, page, _ := strings.Cut(readRepositoryFile(t, "README.md"), "## From rented machines to production")
 	production, page, _ := strings.Cut(page, "## Every day")
 	everyDay, _, _ := strings.Cut(page, "\n## ")
+	r.laptop.save(block{"hcl", r.personalize(blocks(top)[0].text)})
 
 	r.goToProduction(production)
-	r.takeOrder()
-	r.cutPowerAndRecover()
+	victim := r.takeOrder()
+	r.cutPower(victim)
 	r.render(cmp.Or(*recordTo, filepath.Join(t.TempDir(), "recording.svg")))
 
+	r.await(isContinuous, "1")
 	const logEnd = `{{(index .Backups 0).LogUntil.Format "2006-01-02T15:04:05.000Z07:00"}}`
 	moment := r.run("cube volume backup list data -t '" + logEnd + "'")
 	r.own = append(r.own, "2027-01-04 14:03", moment, "-it", "-i")
 	for _, row := range regexp.MustCompile("(?m)`(cube .*)` \\|$").FindAllStringSubmatch(everyDay, -1) {
 		switch command := row[1]; strings.Fields(command)[1] {
-		case "node": // The recording has done that.
+		case "node":
+			r.enter(strings.Replace(command, "m1", victim, 1))
 		case "ui":
 			r.says("timeout -s INT 5 "+command+" || true", "http://")
 		case "run":
@@ -86,45 +88,36 @@ func (r *recording) goToProduction(section string) {
 	r.pause(2 * time.Second)
 }
 
-func (r *recording) takeOrder() {
+// takeOrder returns the machine that has the database.
+func (r *recording) takeOrder() (primary string) {
 	r.scene("3/5  Take an order")
-	r.skip("the certificate arrives, and the first backup ends", func() {
+	r.skip("the certificate arrives, and the database gets its backup and its standby", func() {
 		r.await(visitShop, "Hello! Orders so far: 0")
-		r.await("cube volume list | grep -c '^data_shop .*continuous'", "1")
+		r.await(isContinuous, "1")
+		r.await(hasStandby, "1")
 	})
-	ordered := time.Now()
+	primary = r.run(findPrimary)
+	r.enter("cube status shop | grep Standby")
 	r.enter("curl https://shop.example.com -d teapot")
-	r.skip("Cube sends the database's log to the bucket", func() {
-		r.await(fmt.Sprintf("cube volume backup list data -t '{{gt (index .Backups 0).LogUntil.UnixNano %d}}'",
-			ordered.UnixNano()), "true")
-	})
-	r.pause(time.Second)
+	r.pause(2 * time.Second)
+	return primary
 }
 
-func (r *recording) cutPowerAndRecover() {
-	victim := r.run("cube volume list | grep '^data_shop' | grep -ow 'm[123]'")
-	r.scene("4/5  Cut the power of " + victim + ", which has the database")
-	command := "cube node recover " + victim
+// cutPower only runs commands that look. DNS keeps the dead machine's address, so curl needs a time limit to try
+// another.
+func (r *recording) cutPower(victim string) {
 	r.machines[victim].powerOff()
-	r.skip("Cube notices, and tells your chat", func() { awaitText(r.t, "the chat", command, r.calls.String) })
-	r.enter("cube status")
-	r.pause(3500 * time.Millisecond)
-
-	r.scene("5/5  Recover, and find the order")
-	r.enter(command)
-	r.pause(time.Second)
-	var others []string
-	for name, m := range r.machines {
-		if name != victim {
-			others = append(others, m.ip)
-		}
-	}
-	r.skip("the dead machine's DNS record is removed, and the shop opens", func() {
-		r.pointDNS(others...)
+	r.scene("4/5  Cut the power of " + victim + ", which has the database, and do nothing")
+	r.skip("Cube notices, promotes the standby, and the shop opens", func() {
 		r.await(visitShop, "Hello! Orders so far: 1")
 	})
-	r.enter("curl https://shop.example.com")
-	if !strings.Contains(r.enter("cube exec shop/db -- psql -U postgres shop -Atc 'SELECT item FROM orders'"), "teapot") {
+	r.skip("Cube tells your chat", func() { awaitText(r.t, "the chat", promoted, r.calls.String) })
+	r.enter("cube status")
+	r.pause(4 * time.Second)
+
+	r.scene("5/5  The last order is there")
+	r.enter("curl -m 10 https://shop.example.com")
+	if !strings.Contains(r.enter(queryShop+"'SELECT item FROM orders'"), "teapot") {
 		r.t.Error("the order is lost")
 	}
 	r.pause(3 * time.Second)

@@ -19,6 +19,11 @@ const (
 	runReport     = "cube task dispatch %[1]s; cube logs %[1]s"
 	asAlice       = "export XDG_CONFIG_HOME=~/alice; "
 	countMachines = "cube cluster status -t '{{.Voters}} {{.Nodes.Ready}}'"
+	isContinuous  = "cube volume list | grep -cm1 '^data_shop .*continuous'"
+	hasStandby    = "cube status shop | grep -c 'with every commit'"
+	findPrimary   = `cube volume list -t '{{range .}}{{if and (eq .Name "data_shop") (eq .State "current") ` +
+		`(eq .Label.Owner "shop")}}{{.NodeName}}{{end}}{{end}}'`
+	promoted = "which has every commit" // in the message about a failover to the standby
 )
 
 // TestMainPath follows getting-started.md, production.md and daily-tasks.md in order, with the pages' own app and a
@@ -54,6 +59,7 @@ func (g *guide) recipes() map[string]func(section) {
 	}
 	return map[string]func(section){
 		"5. Grow to three machines":        g.useNewMachines,
+		"6. Turn on failover":              g.turnOnFailover,
 		"Deploy a change with a migration": then(queryShop+"'SELECT item, note FROM orders'", "teapot|"),
 		"Roll back":                        then(fmt.Sprintf(runReport, "report"), "Hello! Orders so far: 1"),
 		"Set up staging":                   then(fmt.Sprintf(runReport, "staging:report"), "Orders so far: 0"),
@@ -86,6 +92,12 @@ func (g *guide) useNewMachines(s section) {
 	}
 }
 
+// turnOnFailover leaves out the DNS provider. The page shows its block without a file name, so it isn't saved.
+func (g *guide) turnOnFailover(s section) {
+	g.follow(s)
+	g.await(hasStandby, "1")
+}
+
 func (g *guide) changePassword(s section) {
 	old := g.run("cube exec shop/web -- printenv DATABASE_URL 2>/dev/null")
 	g.follow(s)
@@ -95,7 +107,7 @@ func (g *guide) changePassword(s section) {
 }
 
 func (g *guide) undoMistake(s section) {
-	g.await("cube volume list | grep -c '^data_shop .*continuous'", "1")
+	g.await(isContinuous, "1")
 	// The moment has no fractions, so the mistake has to come in a later second.
 	before := g.run("date '+%F %T'")
 	g.says(queryShop+"'SELECT pg_sleep(1); DELETE FROM orders'", "DELETE 1")
@@ -114,32 +126,43 @@ func (g *guide) reboot(s section) {
 	g.await(visitShop+" --connect-to ::10.77.0.2", "Sale today! Orders so far: 1")
 }
 
-// loseMachine destroys the first machine, with a database of 1 GB, while visitors place orders.
+// loseMachine destroys the first machine, with a database of 1 GB, while visitors place orders. The shop must be back
+// with all of them before anybody runs the recipe's command.
 func (g *guide) loseMachine(s section) {
 	g.run("cube exec shop/db -- pgbench -U postgres -iq -s 68 shop; cube volume backup now data")
-	g.await("cube volume list | grep -c '^data_shop .* m1 .*continuous'", "1")
+	g.await(isContinuous, "1")
+	g.await(hasStandby, "1")
+	if primary := g.run(findPrimary); primary != "m1" {
+		g.t.Fatalf("the database is on %q, but the recipe loses m1", primary)
+	}
 	g.pointDNS("10.77.0.2", "10.77.0.3")
 	orders := g.router.daemon(g.t, "sh", "-c", g.personalize(`until [ -e /run/closed ]; do
 		now=$(date +%s.%N); `+visitShop+` -k -o /dev/null -d $now && echo $now; sleep 0.05; done; echo finished`))
 	awaitOrders(g.t, orders, 200)
+	g.await(hasStandby, "1")
 	g.machines["m1"].powerOff()
+	cut := time.Now()
 	g.router.sh(g.t, "touch /run/closed")
 	awaitText(g.t, "the visitor", "finished", orders.String)
-	const command = "cube node recover m1"
-	awaitText(g.t, "the chat", command, g.calls.String)
 
-	start := time.Now()
+	g.await(visitShop+" | grep -c Orders", "1")
+	g.t.Logf("the site works %s after the power cut", time.Since(cut).Round(time.Second))
+	stored := strings.Fields(g.run(queryShop + "'SELECT item FROM orders'"))
+	for _, order := range regexp.MustCompile(`(?m)^\d{10}\.\d+$`).FindAllString(orders.String(), -1) {
+		if !slices.Contains(stored, order) {
+			g.t.Errorf("the order %s is lost", order)
+		}
+	}
+	awaitText(g.t, "the chat", promoted, g.calls.String)
+
+	const command = "cube node recover m1"
 	const inTerminal = `echo y | script -qec '` + command + `' /dev/null | sed -E 's/\r|\x1b\[[0-9;]*[A-Za-z]//g'`
 	s.text = strings.Replace(s.text, "$ "+command, "$ "+inTerminal, 1)
 	g.follow(s)
-	g.await(visitShop+" | grep -c Orders", "1")
-	g.t.Logf("the site works %s after the command", time.Since(start).Round(time.Second))
-	checkOrders(g.t, orders.String(), g.run(
-		queryShop+"'SELECT max(item) FROM orders WHERE id > 1 HAVING count(*) = max(id) - min(id) + 1'"))
 	g.await(visitShop+" -d cup", "Thank you.")
 	g.await("(cube node status; cube operator raft list-peers) | grep -cw m1", "0")
 	g.run("cube exec shop/db -- pg_amcheck -U postgres --install-missing shop")
-	g.await("cube volume list | grep -c '^data_shop .*continuous'", "1")
+	g.await(isContinuous, "1")
 }
 
 // TestUpgradePostgres takes the shop to production with version 17, follows the recipe to 18, and goes back.
