@@ -72,20 +72,15 @@ func (r *machineRecovery) run(ctx context.Context, s *cli.Session, c api.Cluster
 	if len(args) > 1 && r.read.PrintsData() {
 		return errors.New("with -json or -t, name one machine at a time")
 	}
-	rebuilt := false
 	if !r.onlyPlan && !r.read.PrintsData() {
-		var err error
-		rebuilt, err = regainLeader(ctx, s, c)
-		if err != nil {
+		if err := regainLeader(ctx, s, c); err != nil {
 			return err
 		}
 	}
 	code := cli.ExitOK
 	for _, name := range args { // One that needs a decision doesn't hold up the others.
 		r.machine = machine{}
-		err := r.recoverMachine(ctx, name)
-		wasOnlyServer := rebuilt && api.CodeOf(err) == api.CodeNotFound
-		if err != nil && !wasOnlyServer {
+		if err := r.recoverMachine(ctx, name); err != nil {
 			code = max(code, s.Report(cli.Failed(err, "recovering %q", name)))
 		}
 	}
@@ -133,7 +128,8 @@ func (r *machineRecovery) recoverMachine(ctx context.Context, name string) error
 // hasWork reports whether anything can be done before the user has decided about the blocked steps.
 func (r *machineRecovery) hasWork() bool {
 	acts := func(s api.RecoveryStep) bool { return s.Acts() }
-	return len(r.blocked()) == 0 || len(r.plan.Locked) > 0 || slices.ContainsFunc(r.plan.Steps, acts)
+	isRemovable := len(r.blocked()) == 0 && !r.plan.Removed
+	return isRemovable || len(r.plan.Locked) > 0 || slices.ContainsFunc(r.plan.Steps, acts)
 }
 
 func (r *machineRecovery) awaitDatabases(ctx context.Context) (err error) {
@@ -217,6 +213,10 @@ func (r *machineRecovery) printPlan() {
 		}
 		t.Add(step.Volume, instance, size, action, lost)
 	}
+	if len(t.Rows) == 0 && r.plan.Removed {
+		r.s.Print(cli.Printable(r.plan.NodeName+" has been removed, and no instance waits for its data") + "\n")
+		return
+	}
 	if len(t.Rows) == 0 {
 		r.s.Print(cli.Printable("No data is left to recover from "+r.plan.NodeName) + "\n")
 		return
@@ -281,7 +281,7 @@ func (r *machineRecovery) getConsent() error {
 		return nil
 	}
 	if !r.s.IsTerminal() || r.read.PrintsData() {
-		return fmt.Errorf("this needs your consent, so nothing was changed. To go ahead, add %s",
+		return fmt.Errorf("this needs your consent, so its volumes were left as they are. To go ahead, add %s",
 			strings.Join(flags, " "))
 	}
 	question := "Is " + r.plan.NodeName + " switched off, and do you want to go ahead?"

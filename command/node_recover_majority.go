@@ -11,18 +11,18 @@ import (
 
 // regainLeader lets the last server go on alone, if the cluster has no leader. The user has to say in advance that
 // all other servers are off.
-func regainLeader(ctx context.Context, s *cli.Session, c api.Cluster) (rebuilt bool, _ error) {
+func regainLeader(ctx context.Context, s *cli.Session, c api.Cluster) error {
 	if _, err := c.Health(ctx); api.CodeOf(err) != api.CodeNoLeader { // The next request reports any other error.
-		return false, nil
+		return nil
 	}
 	err := c.ContinueAlone(ctx, s.WriteMeta())
 	if api.CodeOf(err) == api.CodeConflict { // The servers are only electing.
-		return false, nil
+		return nil
 	} else if err != nil {
-		return false, err
+		return err
 	}
 	s.Print("This server now goes on alone\n")
-	return true, takeOver(ctx, s, c)
+	return takeOver(ctx, s, c)
 }
 
 // takeOver ends the hold of a server that goes on alone, and gives it the DNS records.

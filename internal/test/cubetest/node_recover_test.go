@@ -126,6 +126,8 @@ func TestRecoverNode(t *testing.T) {
 			"-machine-is-off "+m.Name, "-accept-loss a_site_shop", "-accept-loss conf_site_shop")
 		o.consents = true
 		o.expect(0, "node recover "+m.Name, "Removed node "+m.Name)
+		o.consents = false
+		o.expect(0, "node recover "+m.Name, m.Name+" has been removed")
 		o.Runs("shop:site", 2, time.Minute)
 		o.Runs("db", 1, time.Minute)
 		if o.dataOf(db).rows[0] != first {

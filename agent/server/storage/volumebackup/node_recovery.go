@@ -113,7 +113,7 @@ func (r *nodeRecovery) blockUselessReleases() {
 	}
 }
 
-// findNode also finds a removed node that slots still wait for. If several nodes match, it prefers
+// findNode also finds a removed machine, so that a recovery can be repeated. If several nodes match, it prefers
 // those that aren't connected, because a replacement machine may have the lost one's name.
 func (r *nodeRecovery) findNode(text string) (id, name string, _ error) {
 	names := map[string]string{}
@@ -137,12 +137,30 @@ func (r *nodeRecovery) findNode(text string) (id, name string, _ error) {
 	}
 	switch len(found) {
 	case 0:
-		return "", "", api.Errorf(api.CodeNotFound, "no node matches %.80q, and no instance waits for one. It may have been recovered already: see 'cube node status'", text)
+		return r.findRemoved(text)
 	case 1:
 		return found[0], names[found[0]], nil
 	}
 	return "", "", api.Errorf(api.CodeAmbiguous, "%q matches %d nodes. Use an ID: %s", text, len(found),
 		brief.List(found, 10))
+}
+
+// findRemoved finds a machine that was removed, unless a member has taken its name.
+func (r *nodeRecovery) findRemoved(text string) (id, name string, _ error) {
+	notFound := api.Errorf(api.CodeNotFound, "no node matches %.80q: see 'cube node status'", text)
+	for key := range r.state.MemberKeys() {
+		if text == "" || !(api.VolumeLocation{Node: text}).Matches(key.ID, key.Name) {
+			continue
+		}
+		if !key.Revoked {
+			return "", "", notFound
+		}
+		id, name = key.ID, key.Name
+	}
+	if id == "" {
+		return "", "", notFound
+	}
+	return id, name, nil
 }
 
 func (r *nodeRecovery) connected(node string) bool {
