@@ -89,7 +89,8 @@ remaining instances are stopped.
 The node stays ineligible until you run 'cube node eligibility -enable'.
 
 Before a reboot, use -reboot. Services that are bound to the node's volumes then keep running until the machine shuts
-down, and start again when it is back. The node becomes eligible by itself.
+down, and start again when it is back. The node becomes eligible by itself. In both kinds of drain, a database with a
+standby switches over to it.
 
 If Cube manages an edge's DNS records, the drain also waits until they are deleted and their TTL has passed.
 

@@ -139,10 +139,12 @@ func checkDataLoss(f *Facts, found *findings) {
 		case api.BackupsAreOff(d.Backups):
 			i = warning("Volume's backups are off", "If the node's disk fails, all writes since the last one are lost.",
 				"Remove backup = false from the volume, and run the file again.")
+		case f.FailsOver[d.Job] && api.LastGoodBackup(d.Backups) != nil:
+			continue // Whatever keeps it from failing over is in the list of problems.
 		case current:
-			i = boundInstanceWarning("For automatic failover, have the database replicate its data.")
+			i = boundInstanceWarning("To have Cube restore them by itself, add failover {} to the job. See 'cube docs failover'.")
 		case api.LastGoodBackup(d.Backups) != nil:
-			i = boundInstanceWarning("To lose less, back up more often, or have the program replicate its data.")
+			i = boundInstanceWarning("To lose less, back up more often. To have Cube restore them by itself, see 'cube docs failover'.")
 		case len(d.Backups) > 0:
 			i.fix = "To see why, run 'cube volume status " + d.Volume + "'."
 		}

@@ -26,8 +26,10 @@ type Facts struct {
 	Servers []Machine
 	Nodes   []Machine
 	Data    []api.VolumeData // the volumes that would be lost with their node
-	Tokens  []api.Token
-	Routed  bool // true if any job has a route or an exposed port
+	// FailsOver has the jobs whose data comes back without a person.
+	FailsOver map[string]bool
+	Tokens    []api.Token
+	Routed    bool // true if any job has a route or an exposed port
 
 	ClusterOffset time.Duration // how far the cluster's time is ahead of the clock that measured Machine.Asked
 }

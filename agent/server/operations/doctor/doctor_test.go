@@ -264,6 +264,12 @@ func faults() []fault {
 			c.Data = []api.VolumeData{{Volume: "data", NodeName: "n1", Job: "db",
 				Backups: []api.VolumeBackupStatus{{LastGood: c.Now.Add(-3 * time.Hour)}}}}
 		}},
+		{"warning node-loss n2", "the writes of the last 3h", "cube docs failover", func(c cluster) {
+			backups := []api.VolumeBackupStatus{{LastGood: c.Now.Add(-3 * time.Hour)}}
+			c.Data = []api.VolumeData{{Volume: "data", NodeName: "n1", Job: "db", Backups: backups},
+				{Volume: "files", NodeName: "n2", Job: "wiki", Backups: backups}}
+			c.FailsOver = map[string]bool{"db": true}
+		}},
 		{"error volume data", "disk full", "'cube volume backup now data'", func(c cluster) {
 			p, _ := wording.VolumeBackupProblem(&api.VolumeData{Volume: "data",
 				Backups: []api.VolumeBackupStatus{{Every: time.Hour, Error: "disk full"}}}, now())

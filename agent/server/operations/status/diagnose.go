@@ -54,6 +54,10 @@ func (s *Service) Diagnose(ctx context.Context, r api.DoctorRequest) (*api.Docto
 		facts.Nodes = append(facts.Nodes, s.machineOf(n))
 		facts.Data = append(facts.Data, snapshot.DataOnNode(n)...)
 	}
+	facts.FailsOver = map[string]bool{}
+	for _, d := range facts.Data {
+		facts.FailsOver[d.Job] = snapshot.Job(d.Job).FailsOver()
+	}
 	var images imageChecks
 	if selects(doctor.ImageCheck) {
 		images = assignImageChecks(snapshot, s.isReachable)
