@@ -93,6 +93,7 @@ type packer struct {
 	bytes     int64
 	links     map[inode]string // first path seen for each hard-linked file
 	linkBytes int              // the memory that links takes
+	buffer    [bufferSize]byte
 }
 
 func (p *packer) writeRecord(key, value string) error {
@@ -195,11 +196,12 @@ func (p *packer) writeFile(h *tar.Header) error {
 	if err := p.tar.WriteHeader(h); err != nil {
 		return err
 	}
-	if _, err := io.CopyN(p.tar, f, h.Size); err != nil {
-		if errors.Is(err, io.EOF) {
-			err = fmt.Errorf("%s was truncated while it was being read", h.Name)
-		}
+	n, err := io.CopyBuffer(p.tar, io.LimitReader(f, h.Size), p.buffer[:])
+	if err != nil {
 		return err
+	}
+	if n < h.Size {
+		return fmt.Errorf("%s was truncated while it was being read", h.Name)
 	}
 	return p.ctx.Err()
 }

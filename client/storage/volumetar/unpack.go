@@ -77,6 +77,7 @@ type unpacker struct {
 	dirs     map[string]*tar.Header // directories created so far; their modes and times are set at the end
 	order    []string               // keys of dirs, in creation order
 	dirBytes int                    // the memory that dirs takes
+	buffer   [bufferSize]byte
 }
 
 func (u *unpacker) readAll() error {
@@ -202,21 +203,30 @@ func (u *unpacker) createFile(name string, h *tar.Header) error {
 	if err != nil {
 		return err
 	}
+	if err := errors.Join(u.fill(f, name, h), f.Close()); err != nil {
+		return err
+	}
+	return u.root.Chtimes(name, time.Now(), h.ModTime)
+}
+
+// fill gives a new file its content, owner, attributes and mode. With many files, looking up the path for each of these
+// would take longer than the writing.
+func (u *unpacker) fill(f *os.File, name string, h *tar.Header) (err error) {
 	if h.PAXRecords[recordSparse] != "" {
 		err = copySparse(f, &countingReader{u}, h.Size)
 	} else {
-		_, err = io.Copy(f, &countingReader{u})
-	}
-	if e := f.Close(); err == nil {
-		err = e
+		_, err = io.CopyBuffer(struct{ io.Writer }{f}, &countingReader{u}, u.buffer[:]) // ReadFrom allocates a buffer.
 	}
 	if err != nil {
 		return unexpectedEnd(err)
 	}
-	if err := u.setOwner(name, h); err != nil {
+	if err := f.Chown(h.Uid, h.Gid); err != nil {
 		return err
 	}
-	return u.setModeAndTime(name, h)
+	if err := u.setAttributes(name, h); err != nil {
+		return err
+	}
+	return f.Chmod(h.FileInfo().Mode())
 }
 
 // copySparse copies r to f, turning all-zero blocks into holes.

@@ -3,6 +3,7 @@
 package restic
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -111,11 +112,18 @@ func (r Repository) Prune(ctx context.Context) error {
 	return r.run(ctx, command{args: []string{"prune"}})
 }
 
+// dumpBuffer joins the three small writes that restic makes for each file of an archive.
+const dumpBuffer = 256 << 10
+
 // Dump writes a file of a snapshot to w, or a directory as a tar archive. It returns CodeNotFound if the snapshot has
 // no such file. It takes no lock.
 func (r Repository) Dump(ctx context.Context, snapshot, file string, w io.Writer) error {
-	err := r.run(ctx, command{args: []string{"dump", "--no-lock", "--", snapshot, path.Join("/", file)}, stdout: w})
-	if err != nil && strings.HasSuffix(err.Error(), "not found in snapshot") {
+	out := bufio.NewWriterSize(w, dumpBuffer)
+	err := r.run(ctx, command{args: []string{"dump", "--no-lock", "--", snapshot, path.Join("/", file)}, stdout: out})
+	if err == nil {
+		return out.Flush()
+	}
+	if strings.HasSuffix(err.Error(), "not found in snapshot") {
 		return api.Errorf(api.CodeNotFound, "backup %.8s has no file %.200q", snapshot, file)
 	}
 	return err

@@ -115,6 +115,7 @@ func (k *masterKey) packMatches(pack []byte, blobs []indexedBlob) bool {
 	slices.SortFunc(blobs, func(a, b indexedBlob) int { return cmp.Compare(a.Offset, b.Offset) })
 	var want []byte
 	rest, content := pack, int64(0)
+	buffer := make([]byte, 32<<10)
 	for _, b := range blobs {
 		content += int64(b.Uncompressed)
 		if content > maxPackContent {
@@ -123,7 +124,7 @@ func (k *masterKey) packMatches(pack []byte, blobs []indexedBlob) bool {
 		if int64(b.Offset) != int64(len(pack)-len(rest)) || int64(b.Length) > int64(len(rest)) {
 			return false
 		}
-		if !k.blobMatches(rest[:b.Length], b, decoder) {
+		if !k.blobMatches(rest[:b.Length], b, decoder, buffer) {
 			return false
 		}
 		rest = rest[b.Length:]
@@ -137,7 +138,7 @@ func (k *masterKey) packMatches(pack []byte, blobs []indexedBlob) bool {
 	return err == nil && bytes.Equal(header, want)
 }
 
-func (k *masterKey) blobMatches(sealed []byte, b indexedBlob, decoder *zstd.Decoder) bool {
+func (k *masterKey) blobMatches(sealed []byte, b indexedBlob, decoder *zstd.Decoder, buffer []byte) bool {
 	plain, err := k.decrypt(sealed)
 	if err != nil {
 		return false
@@ -153,6 +154,6 @@ func (k *masterKey) blobMatches(sealed []byte, b indexedBlob, decoder *zstd.Deco
 		content, want = decoder, int64(b.Uncompressed)
 	}
 	sum := sha256.New()
-	size, err := io.Copy(sum, io.LimitReader(content, want+1))
+	size, err := io.CopyBuffer(sum, io.LimitReader(content, want+1), buffer)
 	return err == nil && size == want && hex.EncodeToString(sum.Sum(nil)) == b.ID
 }
