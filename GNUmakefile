@@ -163,12 +163,12 @@ check-ui: $(UI_PACKAGES) # check the web UI's types, formatting and lint rules, 
 	@rm -rf bin/committed; cp -R website/dist bin/committed; gzip -dr bin/committed/assets
 	@diff -rq bin/dist bin/committed || { echo "website/dist is out of date: run make ui" >&2; exit 1; }
 
-SCENARIOS ?= deploy containers recovery postgres backups footprint edge c1m c100k churn sizes nodeloss reconnect idle \
+SCENARIOS ?= deploy waits containers recovery postgres backups footprint edge c1m c100k churn sizes nodeloss reconnect idle \
 	restart framework
 
 .PHONY: bench
 bench: build ## run the benchmarks of website/docs/internals/performance.md (an hour; needs Docker), or some: SCENARIOS="c1m idle"
-	$(if $(filter deploy postgres backups recovery footprint,$(SCENARIOS)),$(MAKE) --no-print-directory tools)
+	$(if $(filter deploy waits postgres backups recovery footprint,$(SCENARIOS)),$(MAKE) --no-print-directory tools TOOLS=rsync:rsync)
 	$(if $(filter edge,$(SCENARIOS)),./.ci/bench-tools)
 	$(GO) build -o bin/bench ./internal/tools/bench
 	@trap 'exit 130' INT; failed=; \

@@ -32,6 +32,7 @@ type scenario struct {
 func scenarios() []scenario {
 	return []scenario{
 		{"deploy", "follow a one-line change from 'cube run' until two instances serve it", measureDeploy},
+		{"waits", "compare large deployments, backups, moves and log searches with the plain tools", measureWaits},
 		{"containers", "compare the start of 60 containers with Docker, and cut a machine's power", measureContainers},
 		{"recovery", "compare the backup and the restore of PostgreSQL with pg_basebackup and restic", measureRecovery},
 		{"postgres", "measure what continuous backups cost PostgreSQL and the leader", measurePostgres},
