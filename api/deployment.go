@@ -35,6 +35,9 @@ type DeploymentTask struct {
 	// Unproven is set if the task was scaled to 0 before any instance became healthy. This flag prevents the version
 	// from being marked as stable.
 	Unproven bool `json:",omitempty"`
+	// Early is set once the task's instances have all been replaced in pairs. The deployment then watches them for as
+	// long as replacing one at a time would have taken.
+	Early bool `json:",omitempty"`
 	// Release is the one-off job that the deployment has started for the task's release step, if any.
 	Release string `json:",omitempty"`
 }

@@ -109,10 +109,12 @@ func (t *Task) UnmarshalJSON(b []byte) error {
 	type plain Task // avoids infinite recursion
 	p := plain(*DefaultTask(""))
 	p.Resources.Memory = memoryUnset
+	p.Update.MaxParallel = parallelUnset
 	if err := DecodeJSON(b, &p); err != nil {
 		return err
 	}
 	p.Resources.defaultMemory()
+	p.Update.defaultParallel()
 	*t = Task(p)
 	return nil
 }

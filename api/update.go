@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -15,8 +16,10 @@ import (
 // are applied in place.
 type Update struct {
 	// MaxParallel is the number of slots to update at a time. It must be at least 1. A slot's update is complete once
-	// its new instance is healthy.
+	// its new instance is healthy. With 1, a task that keeps no data may still start two new instances at a time
+	// beside the old ones, unless OneAtATime is set. Writing max_parallel = 1 sets it.
 	MaxParallel int
+	OneAtATime  bool `json:",omitempty"`
 	// Order controls when the old instance is stopped. OrderStopFirst stops it before the new instance starts.
 	// OrderStartFirst waits until the new instance is healthy, which requires enough resources to run both. OrderAuto
 	// lets the scheduler decide.
@@ -58,6 +61,7 @@ func (u Update) IsZero() bool { return u == DefaultUpdate() }
 func (u Update) MarshalJSON() ([]byte, error) {
 	out := struct {
 		MaxParallel      int    `json:",omitempty"`
+		OneAtATime       bool   `json:",omitempty"`
 		Order            string `json:",omitempty"`
 		MinHealthyTime   time.Duration
 		HealthyDeadline  time.Duration `json:",omitempty"`
@@ -84,6 +88,18 @@ func (u Update) MarshalJSON() ([]byte, error) {
 	return json.Marshal(out)
 }
 
+// parallelUnset marks MaxParallel before decoding, to tell an absent value from an explicit 1.
+const parallelUnset = math.MinInt
+
+func (u *Update) defaultParallel() {
+	switch u.MaxParallel {
+	case parallelUnset:
+		u.MaxParallel = 1
+	case 1:
+		u.OneAtATime = true
+	}
+}
+
 // RollOut returns a human-readable description of how an update would replace the given number of instances. The caller
 // passes in the update order that the scheduler would choose.
 func (t *Task) RollOut(kind JobType, replaced int, order string) string {
@@ -92,6 +108,8 @@ func (t *Task) RollOut(kind JobType, replaced int, order string) string {
 	pace := fmt.Sprintf("%d at a time", u.MaxParallel)
 	if u.MaxParallel >= replaced {
 		pace = "all at once"
+	} else if order == OrderStartFirst && t.UpdatesInPairs(kind) {
+		pace = "2 at a time if memory allows"
 	}
 	text := fmt.Sprintf("Instances are replaced %s (%s)", pace, u.Order)
 	if n := min(u.Canary, t.Count); n > 0 {
@@ -166,6 +184,14 @@ func (u Update) validateFor(kind JobType) error {
 		return errorAt("ignore_errors", "ignore_errors is only allowed in %s jobs, not in %s jobs", JobService, kind)
 	}
 	return nil
+}
+
+// UpdatesInPairs reports whether an update may start a second new instance while it judges the first.
+func (t *Task) UpdatesInPairs(kind JobType) bool {
+	if t.Update.MaxParallel != 1 || t.Update.OneAtATime || t.Update.Canary > 0 {
+		return false
+	}
+	return t.Count > 1 && !t.KeepsData() && t.StopsFirst(kind) == ""
 }
 
 // StopsFirst returns the reason why an update must stop the old instance before starting the new one, or "" if the two

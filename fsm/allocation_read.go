@@ -23,7 +23,7 @@ func (t *tables) row(a *allocation) model.AllocationRow {
 		Health:       a.health, Failure: a.failure,
 		Restarts: a.restarts, Seq: a.seq, Held: a.held, CreatedAt: a.createdAt, CreateIndex: a.create,
 		ModifyIndex: a.modify, Reloading: a.reloading, ReloadedAt: a.reloadedAt, Routing: a.routing,
-		ProgressAt: a.progressAt, LastResort: a.lastResort, TokenIndex: a.tokenIndex,
+		ModifiedAt: a.modifiedAt, ProgressAt: a.progressAt, LastResort: a.lastResort, TokenIndex: a.tokenIndex,
 	}
 }
 

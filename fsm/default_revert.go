@@ -28,13 +28,17 @@ func (t *tables) waitsForPerson(j RevertedJob) bool {
 }
 
 // oldInstancesServe reports whether any instance is healthy, and each task in trouble has a healthy old one. A task
-// that must complete has no instances to keep.
+// that must complete has no instances to keep. One that was replaced early counts as if its last old one were left.
 func (t *tables) oldInstancesServe(row *job, d *model.Deployment) bool {
 	var troubled []string
 	if task, _, _, _, failsRequests := reason.MoreErrors.Parse(d.Reason); failsRequests {
 		troubled = append(troubled, task)
 	}
 	keepsOld, anyHealthy := map[string]bool{}, false
+	for _, task := range d.Tasks {
+		keepsOld[task.Task] = task.Early
+		anyHealthy = anyHealthy || task.Early
+	}
 	t.eachOfJob(row.handle, func(a allocation) bool {
 		name, isNew := t.names[a.task], uint64(a.version) == d.Version
 		switch {

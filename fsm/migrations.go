@@ -29,5 +29,7 @@ var migrations = stored.Format{
 		stored.Added[api.VolumeMove]("Promotion"),
 		stored.Added[api.OneOff]("Standby"),
 		stored.Added[api.Node]("Standbys"),
+		stored.AddedOptional[api.Update]("OneAtATime"),
+		stored.AddedOptional[api.DeploymentTask]("Early"),
 	},
 }

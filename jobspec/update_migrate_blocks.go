@@ -5,6 +5,7 @@ import "cube/api"
 // readUpdate reads the update block. Default deadlines are extended as needed to accommodate min_healthy_time.
 func readUpdate(r *body, u *api.Update) {
 	r.integer("max_parallel", &u.MaxParallel, 1, api.MaxTaskInstances)
+	u.OneAtATime = u.MaxParallel == 1 && r.attr("max_parallel") != nil
 	r.text("order", &u.Order)
 	r.duration("min_healthy_time", &u.MinHealthyTime)
 	r.duration("healthy_deadline", &u.HealthyDeadline)

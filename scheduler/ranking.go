@@ -27,6 +27,7 @@ type ranking struct {
 	order     []int32 // heap of the groups that still have nodes
 	dirty     bool    // the top node has changed, so the heaps need fixing
 	before    func(a, b int32) bool
+	vetoes    func(node int) bool // if it holds for the best node, nothing is placed; may be nil
 }
 
 // group is a set of nodes that have the same value for every spread attribute.
@@ -153,7 +154,7 @@ func (k *ranking) next(exclude ...int32) (node int, given grant, ok bool) {
 	if k.scansLeft > 0 {
 		k.scansLeft--
 		node = k.best(exclude...)
-		if node < 0 {
+		if node < 0 || (k.vetoes != nil && k.vetoes(node)) {
 			return 0, grant{}, false
 		}
 		given.ports, ok = r.bindPorts(node)
@@ -202,6 +203,9 @@ func (k *ranking) take(exclude []int32) (node int, given grant, ok bool) {
 			continue
 		}
 		node = int(g.nodes[0].node)
+		if k.vetoes != nil && k.vetoes(node) {
+			return 0, grant{}, false
+		}
 		given.ports, ok = r.bindPorts(node)
 		if !ok {
 			g.drop()

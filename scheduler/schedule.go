@@ -112,9 +112,9 @@ type State interface {
 type Options struct {
 	// Algorithm is used for jobs that do not specify one. The default is api.DefaultAlgorithm.
 	Algorithm string
-	// Load returns a node's measured load, or false if it is unknown. Load is used only to rank nodes, not to decide
-	// whether an instance fits. Its results must not change during a call to Schedule. If Load is nil, every node's
-	// load is treated as unknown.
+	// Load returns a node's measured load, or false if it is unknown. Load ranks nodes and sets the pace of updates,
+	// but never decides whether an instance fits. Its results must not change during a call to Schedule. If Load is
+	// nil, every node's load is treated as unknown.
 	Load func(nodeID string) (api.NodeLoad, bool)
 	// Now is the current time in Unix nanoseconds, used for delays and deadlines. If Now is 0, delays and deadlines
 	// never expire.

@@ -102,6 +102,7 @@ func (c *reconciler) oldIsStopping(s *slot) bool {
 func (c *reconciler) replaceOlder(r *request, slots []slot, p *updateProgress) {
 	next := takeUpToLimit(r.task.Update.MaxParallel, len(p.busy), p.unhealthy, standbysFirst(slots, p.healthy))
 	c.replaceInOrder(r, slots, c.reload(r, slots, next))
+	c.completePair(r, slots, p, next)
 	old := slices.IndexFunc(slots, func(s slot) bool { return s.state == slotOutdated })
 	if old >= 0 && len(p.busy) == 0 && slots[old].next != slotStarting && c.keepsForTrial(r.task, slots, &slots[old]) {
 		c.waitInUpdate(reason.AwaitTrial.New())

@@ -245,6 +245,7 @@ const (
 // Reason codes for deployment progress, promotion and failure.
 const (
 	HealthyCount    = Args2[int, int]("healthy-count")        // number of healthy instances, total number
+	StillWatching   = Plain("still-watching")                 // see api.DeploymentTask.Early
 	CanariesHealthy = Plain("canaries-healthy")               // the deployment can be promoted
 	CanaryReplaced  = Plain("canary-replaced")                // a canary was moved or lost
 	Paused          = Plain("paused")                         // paused by a user

@@ -88,6 +88,7 @@ func fillRestart(r *api.Restart, jobType api.JobType) {
 }
 
 func fillUpdate(u *api.Update, d api.Update) {
+	u.OneAtATime = u.OneAtATime || u.MaxParallel == 1
 	fill(&u.MaxParallel, d.MaxParallel)
 	fill(&u.Order, d.Order)
 	fill(&u.MinHealthyTime, d.MinHealthyTime)

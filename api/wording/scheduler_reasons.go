@@ -158,6 +158,7 @@ var schedulerTexts = map[reason.Kind]string{
 	reason.NewInstance:    "the new {1}",
 	reason.OldInstance:    "the old {1}",
 
+	reason.StillWatching:   "the new version is live, and is being watched",
 	reason.HealthyCount:    "{1} of {2} instances healthy",
 	reason.CanariesHealthy: "all canaries are healthy",
 	reason.CanaryReplaced:  "replacing a canary",

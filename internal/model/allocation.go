@@ -121,6 +121,7 @@ type AllocationRow struct {
 	Seq         uint64
 	Held        api.Resources // resources reserved on the node until the allocation is terminal
 	CreatedAt   int64         // Unix nanoseconds (leader's clock)
+	ModifiedAt  int64         // likewise
 	ReloadedAt  int64         // start of the latest reload, in Unix nanoseconds; 0 if there was none
 	ProgressAt  int64         // when its first start last advanced, or it was told to stop; 0 if neither
 	CreateIndex uint64

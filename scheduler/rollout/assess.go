@@ -6,6 +6,7 @@ package rollout
 import (
 	"cmp"
 	"iter"
+	"math"
 	"slices"
 	"time"
 
@@ -59,7 +60,7 @@ type Waits struct {
 // api.MaxDeploymentWait. Progress is one more healthy instance, a start that advances, or an old instance that is
 // stopping. It succeeds once every slot has one healthy instance of the target version and no other instance that
 // should keep running. A completed slot counts as healthy, and nothing else does if other tasks wait for the
-// completion.
+// completion. Replacing instances in pairs doesn't make it succeed sooner: see checkPace.
 //
 // The deadlines don't run while only a node's outage holds the deployment up, for at most api.MaxDeploymentWait.
 //
@@ -75,8 +76,12 @@ func Assess(d *model.Deployment, job *api.Job, rows iter.Seq[model.AllocationRow
 		if was := d.Task(t.Name); was != nil {
 			c.Canaries, c.Promoted = was.Canaries, was.Promoted
 			c.Release = was.Release
+			c.Early = was.Early
 		}
 		c.addCompleted(job, w)
+		if t.UpdatesInPairs(job.Type) && !d.Automatic && !d.Repair {
+			c.pace = &pace{first: math.MaxInt64, plans: map[uint64]int{}}
+		}
 		j.tasks[t.Name] = c
 	}
 	for row := range rows {
@@ -94,6 +99,7 @@ func Assess(d *model.Deployment, job *api.Job, rows iter.Seq[model.AllocationRow
 	}
 	for _, t := range job.Tasks {
 		j.tasks[t.Name].addDisconnected()
+		j.checkPace(j.tasks[t.Name])
 	}
 	j.checkCrashes(w.Reverts)
 	j.checkDependencies()
@@ -115,6 +121,7 @@ type assessment struct {
 
 	outage   bool      // an instance that the deployment waits for is caught in a node's outage
 	starting bool      // an instance of the target version is not healthy yet, on a node that works
+	watchEnd time.Time // see checkPace; zero if that time has passed
 	extendAt time.Time // when to extend the deadlines next; zero unless an outage or a stop holds the deployment up
 
 	ahead    func(api.ID) int64 // see Waits
@@ -144,6 +151,8 @@ type count struct {
 	// to be updated.
 	surplus bool
 
+	pace *pace // nil unless the task updates in pairs
+
 	outdated bool                  // an instance of another version should keep running
 	troubled []model.AllocationRow // instances of the target version that have failed, restarted or are unhealthy
 	ended    *model.AllocationRow  // a failed instance, if the task may end
@@ -158,6 +167,7 @@ func (j *assessment) count(c *count, row *model.AllocationRow) {
 	excused := j.blockedByOutage(row)
 	j.outage = j.outage || excused
 	c.note(row, ours)
+	j.notePace(c, row)
 	switch {
 	case c.done[row.Slot]:
 		c.extra[row.Slot] = c.extra[row.Slot] || wanted
@@ -493,6 +503,8 @@ func (j *assessment) outcome() Outcome {
 	case j.d.Status == api.DeploymentPaused:
 		wait(j.d.ModifiedAt.Add(api.MaxDeploymentWait), reason.PausedTooLong.New(api.MaxDeploymentWait),
 			cmp.Or(j.d.Reason, reason.Paused.New()))
+	case s.complete && !s.unpromoted && !j.watchEnd.IsZero():
+		j.watch(&v)
 	case s.complete && !s.unpromoted:
 		v.Step, v.Reason = model.StepSucceed, progress
 	case j.cause != "":
