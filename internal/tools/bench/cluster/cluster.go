@@ -186,6 +186,17 @@ func (c *Cluster) Size() int { return len(c.servers) }
 // API returns an HTTP API client for server i.
 func (c *Cluster) API(i int) *rest.Client { return c.servers[i].api }
 
+// Command runs a command of Cube's against a server, and discards its output. The exit code 2 of 'cube status' only
+// means that there are problems.
+func (c *Cluster) Command(ctx context.Context, i int, args ...string) error {
+	cmd := exec.CommandContext(ctx, c.cube, append(args, "-address", c.API(i).Address())...)
+	out, err := cmd.CombinedOutput()
+	if err != nil && cmd.ProcessState.ExitCode() != 2 {
+		return fmt.Errorf("cube %s: %w: %.300s", args[0], err, out)
+	}
+	return nil
+}
+
 // RPC returns the addresses that nodes connect to.
 func (c *Cluster) RPC() []string {
 	var out []string

@@ -132,7 +132,7 @@ func TestIdle(t *testing.T) {
 		t.Fatal(err)
 	}
 	want(t, r, map[string]float64{"elections during the run": 0})
-	positive(t, r, "goroutines of the leader", "RSS of the leader")
+	positive(t, r, "goroutines of the leader", "RSS of the leader", "cube status, again")
 }
 
 func TestNodeLoss(t *testing.T) {

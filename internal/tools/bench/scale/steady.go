@@ -102,7 +102,10 @@ func (i Idle) Run(ctx context.Context, cfg Config) (_ *result.Result, err error)
 	r.Add("node reports", (more["cube_reports_total"]-before.metrics[s.leader]["cube_reports_total"])/span, "/s")
 	r.Add("RSS of the leader", float64(after.servers[s.leader].RSS)/gib, "GiB")
 	r.Add("goroutines of the leader", more["go_goroutines"], "")
-	return r, s.reportUsage(ctx, r, before, after, i.Instances)
+	if err := s.reportUsage(ctx, r, before, after, i.Instances); err != nil {
+		return nil, err
+	}
+	return r, s.timeReads(ctx, r)
 }
 
 // cpuPercent returns a server's CPU usage as a percentage of one core.
