@@ -7,6 +7,7 @@ import (
 	"flag"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -40,7 +41,10 @@ func TestFrontPage(t *testing.T) {
 	const logEnd = `{{(index .Backups 0).LogUntil.Format "2006-01-02T15:04:05.000Z07:00"}}`
 	moment := r.run("cube volume backup list data -t '" + logEnd + "'")
 	r.own = append(r.own, "2027-01-04 14:03", moment, "-it", "-i")
-	for _, row := range regexp.MustCompile("(?m)`(cube .*)` \\|$").FindAllStringSubmatch(everyDay, -1) {
+	rows := regexp.MustCompile("(?m)`(cube .*)` \\|$").FindAllStringSubmatch(everyDay, -1)
+	// Until the dead machine is given up, a search of the logs fails for lack of its lines.
+	i := slices.IndexFunc(rows, func(row []string) bool { return strings.HasPrefix(row[1], "cube node recover") })
+	for _, row := range slices.Concat(rows[i:i+1], rows[:i], rows[i+1:]) {
 		switch command := row[1]; strings.Fields(command)[1] {
 		case "node":
 			r.enter(strings.Replace(command, "m1", victim, 1))
