@@ -3,6 +3,7 @@ package cubetest
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"fmt"
 	"io/fs"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/protocol/identity"
 	"cube/internal/test/tier"
 )
 
@@ -353,6 +355,17 @@ func TestRecoveryOfServerWithoutNode(t *testing.T) {
 		leader.Crash()
 		o.pause(60)
 		o.expect(0, "node recover -machine-is-off "+leader.Name+" "+leader.Name, "Removed server")
+
+		// The CLI only tries another server if the handshake fails.
+		leader.Return()
+		o.pause(20)
+		conn, err := o.Net.Host(o.Clients[0].IP).Dial(o.t.Context(), leader.IP+":5556")
+		leader.check(err)
+		defer conn.Close()
+		anyServer := &tls.Config{InsecureSkipVerify: true, NextProtos: []string{identity.ProtocolHTTP}}
+		if tls.Client(conn, anyServer).HandshakeContext(o.t.Context()) == nil {
+			t.Error("the removed server still completes handshakes")
+		}
 	})
 }
 

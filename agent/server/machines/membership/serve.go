@@ -54,6 +54,10 @@ func (s *Service) AcceptConnections(ctx context.Context, handler session.Handler
 
 // serve performs the TLS handshake and passes the connection to the handler for its protocol.
 func (s *Service) serve(ctx context.Context, raw net.Conn, handler session.Handler) {
+	if s.CheckMember() != nil { // The CLI and the agents stay with the first server that completes a handshake.
+		raw.Close()
+		return
+	}
 	untilClosed := budget.Of(raw).Context(ctx)
 	conn, err := s.acceptor.Accept(untilClosed, raw)
 	switch {
