@@ -379,7 +379,7 @@ func (n *night) giveUpMost() {
 	for _, m := range lost {
 		line += " -machine-is-off " + m.Name + " " + m.Name
 	}
-	n.expect(0, line, "goes on alone")
+	n.expect(0, line, "Removed node "+home.Name)
 	n.awaitService(2 * time.Minute)
 	n.Net.Cut(home.IP, survivor.IP) // Only the servers can learn of their removal.
 	n.r.Shuffle(len(lost), func(i, j int) { lost[i], lost[j] = lost[j], lost[i] })

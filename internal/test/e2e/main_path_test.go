@@ -156,7 +156,7 @@ func (g *guide) loseMachine(s section) {
 	awaitText(g.t, "the chat", promoted, g.calls.String)
 
 	const command = "cube node recover m1"
-	const inTerminal = `echo y | script -qec '` + command + `' /dev/null | sed -E 's/\r|\x1b\[[0-9;]*[A-Za-z]//g'`
+	const inTerminal = `echo y | script -qec '` + command + `' /dev/null | sed -E 's/\r|\x1b\[[0-9;]*[A-Za-z]//g; s,/N] ,&\n,'`
 	s.text = strings.Replace(s.text, "$ "+command, "$ "+inTerminal, 1)
 	g.follow(s)
 	g.await(visitShop+" -d cup", "Thank you.")
