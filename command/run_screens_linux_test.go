@@ -38,7 +38,10 @@ func crashOutput() string {
 func TestRunScreens(t *testing.T) {
 	for _, columns := range []int{0, 40, 80} {
 		withCluster(t, 1, func(u user) {
-			u.c.Clients[0].RestartWith(func(cfg *client.Config) { cfg.EdgeProcess = publicEdge{} })
+			u.c.Clients[0].RestartWith(func(cfg *client.Config) {
+				cfg.EdgeProcess = publicEdge{}
+				cfg.Machine = smallMachine{} // The host's available memory would set the pace of the updates.
+			})
 			u.idles(time.Minute)
 			u = u.through(onLogs{u.c.Up(), func(context.Context, string, api.LogRequest) (io.ReadCloser, error) {
 				return io.NopCloser(strings.NewReader(crashOutput())), nil

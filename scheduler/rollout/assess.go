@@ -79,7 +79,8 @@ func Assess(d *model.Deployment, job *api.Job, rows iter.Seq[model.AllocationRow
 			c.Early = was.Early
 		}
 		c.addCompleted(job, w)
-		if t.UpdatesInPairs(job.Type) && !d.Automatic && !d.Repair {
+		judgesUpdate := d.Before != 0 && !d.Automatic && !d.Repair
+		if judgesUpdate && t.UpdatesInPairs(job.Type) {
 			c.pace = &pace{first: math.MaxInt64, plans: map[uint64]int{}}
 		}
 		j.tasks[t.Name] = c
