@@ -38,6 +38,7 @@ task "web" {
   update {
     min_healthy_time = "1s"
     auto_revert      = false
+    max_parallel     = 1
   }
 }
 `
